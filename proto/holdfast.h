@@ -390,8 +390,7 @@ HF_API int hf_queue_purge_some(struct hf_client *client, const char *queue,
                                struct hf_error *error);
 
 /* Delete no messages, but the history of the jobs that have ended: all of it, or if before_ms is
- * not NULL, of those that ended before that time. count is as above. HF_E_UNSUPPORTED: the cluster
- * is below level 7. */
+ * not NULL, of those that ended before that time. count is as above. */
 HF_API int hf_queue_purge_history(struct hf_client *client, const char *queue,
                                   const int64_t *before_ms, uint64_t *count,
                                   struct hf_error *error);
@@ -407,8 +406,7 @@ struct hf_replay {
 HF_API int hf_replay(struct hf_client *client, const char *queue,
                      const struct hf_replay *replay, uint64_t *count,
                      struct hf_error *error);
-/* The same for the messages that were sent, or were first due, at from_ms or later.
- * HF_E_UNSUPPORTED: the cluster is below level 4. */
+/* The same for the messages that were sent, or were first due, at from_ms or later. */
 HF_API int hf_replay_due(struct hf_client *client, const char *queue, int64_t from_ms,
                          uint64_t *count, struct hf_error *error);
 
@@ -523,7 +521,7 @@ HF_API int hf_topic_subscribe_fallback(struct hf_client *client, const char *top
                                        struct hf_error *error);
 /* The same, but messages must also match `where`, an expression over their attributes such
  * as "region = 'eu' AND amount > 100". HF_E_INVALID_ARGUMENT: the error's message has the
- * position of the mistake. HF_E_UNSUPPORTED: the cluster is below level 4. */
+ * position of the mistake. */
 HF_API int hf_topic_subscribe_where(struct hf_client *client, const char *topic,
                                     const char *queue, const char *filter,
                                     const char *where, int fallback, int *existed,
@@ -733,8 +731,7 @@ HF_API int hf_schedule_list(struct hf_client *client, const char *queue,
                             const struct hf_due *due, struct hf_bytes cursor,
                             unsigned limit, struct hf_messages **out,
                             struct hf_error *error);
-/* The same for the scheduled messages that wait for a retry. Needs cluster level 5; nodes of earlier
- * releases list all scheduled messages. */
+/* The same for the scheduled messages that wait for a retry. */
 HF_API int hf_retry_list(struct hf_client *client, const char *queue, struct hf_bytes cursor,
                          unsigned limit, struct hf_messages **out, struct hf_error *error);
 
@@ -786,8 +783,7 @@ struct hf_cancel {
  * and a delivery, and exactly one of them happens. HF_E_INVALID_ARGUMENT: it stands
  * elsewhere, see error->message_state. HF_E_IN_FLIGHT: a consumer holds it.
  * HF_E_MESSAGE_NOT_FOUND: it is gone already, see error->gone. HF_E_VERSION_MISMATCH.
- * Repeated after a lost answer, with the first result. Below cluster level 6, a repeat that
- * finds the message cancelled succeeds, with HF_MESSAGE_DELETED before. */
+ * Repeated after a lost answer, with the first result. */
 HF_API int hf_cancel(struct hf_client *client, const char *queue, struct hf_id id,
                      const struct hf_cancel *options, int *state_before,
                      struct hf_error *error);
@@ -827,8 +823,7 @@ struct hf_changed {
 /* Change what is planned. Rescheduling and firing are for scheduled messages, a
  * priority also for ready ones. Refusals as for hf_cancel; with a key only when no
  * message of it could be changed. out may be NULL. A change whose answer was lost is
- * repeated when that cannot do harm, else HF_E_UNKNOWN_OUTCOME. Below cluster level 6, that
- * is also the result of a repeated cancel by key that finds nothing. */
+ * repeated when that cannot do harm, else HF_E_UNKNOWN_OUTCOME. */
 HF_API int hf_change(struct hf_client *client, const char *queue,
                      const struct hf_change *change, struct hf_changed *out,
                      struct hf_error *error);
@@ -836,7 +831,7 @@ HF_API int hf_change(struct hf_client *client, const char *queue,
 /* The messages of a key that a change has left as they were. */
 struct hf_change_report {
     uint64_t left;         /* How many were not changed. */
-    int is_lower_bound;    /* Not 0 if there may be more: below level 7, they are not counted. */
+    int is_lower_bound;    /* Not 0 if there may be more, which were not counted. */
     char explanation[384]; /* Why they were left; "" if none was. */
 };
 
@@ -845,11 +840,10 @@ HF_API int hf_change_with_report(struct hf_client *client, const char *queue,
                                  const struct hf_change *change, struct hf_changed *out,
                                  struct hf_change_report *report, struct hf_error *error);
 
-/* ---- messages that a topic holds: timers and prepared messages (cluster level 4) ---- */
+/* ---- messages that a topic holds: timers and prepared messages ---- */
 
 /* As hf_publish_batch, but the topic holds each message until its delay is over, and the
- * subscribers of that moment get it. `queues` of the results is 0. Entries may have a dedup_id.
- * HF_E_UNSUPPORTED below level 4. */
+ * subscribers of that moment get it. `queues` of the results is 0. Entries may have a dedup_id. */
 HF_API int hf_publish_when_due(struct hf_client *client, const char *topic,
                                const struct hf_send_entry *entries, size_t count,
                                struct hf_publish_result *results, struct hf_error *error);
@@ -875,8 +869,7 @@ HF_API int hf_topic_rollback(struct hf_client *client, const char *topic, struct
  * possibly none: hf_messages_free. */
 HF_API int hf_topic_check(struct hf_client *client, const char *topic, unsigned max,
                           int64_t wait_ms, struct hf_messages **out, struct hf_error *error);
-/* The same for the messages whose tag matches `filter`, such as "a || b"; NULL matches all.
- * A filter needs cluster level 5. */
+/* The same for the messages whose tag matches `filter`, such as "a || b"; NULL matches all. */
 HF_API int hf_topic_check_filter(struct hf_client *client, const char *topic,
                                  const char *filter, unsigned max, int64_t wait_ms,
                                  struct hf_messages **out, struct hf_error *error);
@@ -902,7 +895,7 @@ struct hf_topic_held {
     uint64_t bytes;
     int64_t check_after_ms; /* the settings: see hf_topic_configure_with */
     int64_t check_interval_ms;
-    unsigned check_max; /* 0: the node is of release 0.2.0 or earlier */
+    unsigned check_max;
     uint64_t max_held;
 };
 
@@ -970,7 +963,7 @@ HF_API int hf_recur_remove(struct hf_client *client, const char *queue, const ch
 
 /* Send the message of a rule now; its schedule stays as it is. id may be NULL. HF_E_NOT_FOUND;
  * HF_E_IN_USE: the rule has HF_OVERLAP_SKIP, and its previous message still exists. Not repeated:
- * may end as HF_E_UNKNOWN_OUTCOME. Needs cluster level 7. */
+ * may end as HF_E_UNKNOWN_OUTCOME. */
 HF_API int hf_recur_run(struct hf_client *client, const char *queue, const char *key,
                         struct hf_id *id, struct hf_error *error);
 
@@ -1061,7 +1054,7 @@ HF_API int hf_park(struct hf_client *client, const char *queue, struct hf_bytes 
                    const char *reason, struct hf_settle_result *result,
                    struct hf_error *error);
 
-/* ---- jobs: status, results and progress (cluster level 7) ---- */
+/* ---- jobs: status, results and progress ---- */
 
 #define HF_RESULT_MAX 65536
 
@@ -1238,7 +1231,7 @@ struct hf_tx_result {
 HF_API int hf_tx(struct hf_client *client, const struct hf_tx_item *items, size_t count,
                  struct hf_tx_result *results, struct hf_error *error);
 
-/* ---- bundles: a final job that runs when all its parts have ended (cluster level 7) ---- */
+/* ---- bundles: a final job that runs when all its parts have ended ---- */
 
 /* From HF_BUNDLE_FINISHED on, the bundle has ended. */
 enum hf_bundle_state {
@@ -1367,8 +1360,7 @@ struct hf_member {
     char client_address[HF_ADDRESS_BYTES];
     unsigned char security; /* 0 = unknown; see NODE_STATUS in docs/protocol.md */
     uint64_t match; /* as the leader knows it, else 0 */
-    int reachable;  /* it works, as the node that answered knows; release 0.1.0: as the
-                       leader knows */
+    int reachable;  /* it works, as the node that answered knows */
     int condition;  /* 0, or why it is slow or stuck: see NODE_STATUS in docs/protocol.md */
 };
 
@@ -1381,16 +1373,16 @@ struct hf_node {
     char address[HF_ADDRESS_BYTES]; /* where it was asked */
     uint64_t node;
     char cluster[65];
-    unsigned char level; /* of the cluster, as this node has applied it; 0 = release 0.1.0 */
-    unsigned char level_highest; /* that its program knows; 0 = release 0.1.0, which knows 1 */
+    unsigned char level; /* of the cluster, as this node has applied it */
+    unsigned char level_highest; /* that its program knows */
     unsigned char refill_percent; /* 1 to 100 while it is being sent the whole state; else 0 */
-    unsigned char large_state; /* 1: above 16 MiB, so a digest is costly; 0 up to release 0.3.0 */
+    unsigned char large_state; /* 1: above 16 MiB, so a digest is costly */
     uint64_t cluster_id; /* 0 = it belongs to none, or does not know */
     char version[33];
     char state[17]; /* "blank", "joining", "follower", "candidate", "leader", "removed",
                        "outdated" (its disk went back in time), "damaged", "stopping",
                        "halted" (see hf_node_failure) */
-    unsigned char has_problem; /* 1: hf_node_problem says what it is; 0 up to release 0.7.0 */
+    unsigned char has_problem; /* 1: hf_node_problem says what it is */
     uint64_t term;
     uint64_t leader_id; /* 0 = it knows none */
     char leader[HF_ADDRESS_BYTES];
@@ -1400,7 +1392,7 @@ struct hf_node {
     int64_t cluster_ms;
     struct hf_member members[HF_MEMBERS_MAX];
     size_t member_count;
-    uint64_t disk_free; /* bytes where its data is; 0 = an older node, or none */
+    uint64_t disk_free; /* bytes where its data is; 0 = none */
     char disk_low[160]; /* why it refuses sends for lack of space; else "" */
 };
 
@@ -1413,7 +1405,7 @@ HF_API int hf_node_status(struct hf_client *client, const char *address, int dig
 struct hf_refill {
     uint64_t bytes;             /* that it has so far */
     uint64_t total_bytes;       /* an estimate until near the end */
-    uint64_t bytes_per_second;  /* 0 = not known yet, or a node of release 0.3.0 */
+    uint64_t bytes_per_second;  /* 0 = not known yet */
     uint64_t remaining_seconds; /* likewise */
 };
 
@@ -1570,7 +1562,6 @@ HF_API int hf_publish_begin(struct hf_client *client, const char *topic,
                             const struct hf_send_entry *entries, size_t count,
                             hf_publish_fn done, void *ctx, struct hf_error *error);
 
-/* Nodes of release 0.2.0 or earlier treat it as hf_publish_begin. */
 HF_API int hf_publish_when_due_begin(struct hf_client *client, const char *topic,
                                      const struct hf_send_entry *entries, size_t count,
                                      hf_publish_fn done, void *ctx, struct hf_error *error);

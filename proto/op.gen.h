@@ -572,8 +572,7 @@ struct op_queue_list {
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
     bool has_id;
-    /* only the queue that holds this message; nodes before release 0.3.0 ignore it */
-    struct message_id id;
+    struct message_id id; /* only the queue that holds this message */
     struct slice viewer; /* set by the daemon: list only what this user may see */
 };
 
@@ -696,7 +695,7 @@ struct op_send_entry {
      * `max_message_bytes` is 4 MiB. Ignored for recurring messages; 1..UINT32_MAX */
     uint32_t counted_bytes;
     /* for gateways: its partition in a receive with `partitioned`; absent = 0.
-     * Ignored for recurring messages, and by topics below cluster level 6; 1..65535 */
+     * Ignored for recurring messages; 1..65535 */
     uint32_t partition;
     /* the message becomes a part of this bundle, which must be open or closed. Only
      * in SEND and TX; 1..LIMIT_KEY bytes */
@@ -797,20 +796,20 @@ struct op_settle_entry {
      * fail: ms until the message is ready again; absent = at once for release, by
      * the retry policy for fail. Rejected with other kinds; 0..LIMIT_DELAY_HARD_MS */
     struct optional_ms delay;
-    /* why the message failed; a longer string loses its middle. Only for fail,
-     * reject and park, and from cluster level 5 on for release; 0..LIMIT_ERROR bytes */
+    /* why the message failed; a longer string loses its middle. Only for release,
+     * fail, reject and park; 0..LIMIT_ERROR bytes */
     struct slice reason;
     bool has_rank;
     /* the message's new rank or priority. Only for release and park; 0..UINT32_MAX */
     int64_t rank;
     /* the job's result, which JOB_STATUS returns if the queue keeps a history. Only
-     * for ack. Ignored below cluster level 7; 0..LIMIT_RESULT bytes */
+     * for ack; 0..LIMIT_RESULT bytes */
     struct slice result;
     /* a short text on the job's progress, which JOB_STATUS returns; a longer one is
-     * cut. Only for extend. Ignored below cluster level 7; 0..LIMIT_PROGRESS bytes */
+     * cut. Only for extend; 0..LIMIT_PROGRESS bytes */
     struct slice progress;
     /* the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported.
-     * Only for ack. Ignored below cluster level 8; 1..4 */
+     * Only for ack; 1..4 */
     enum ack_meaning means;
     /* the job's error; a longer string loses its middle. Only for ack, and ignored
      * without `means`; 0..LIMIT_ERROR bytes */
@@ -874,11 +873,9 @@ struct op_peek {
     /* scheduled messages only: due before this time, in Unix ms; must be later than
      * `from`; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms to;
-    /* scheduled messages only: list only those that wait for a retry; needs cluster
-     * level 5 */
-    bool retry;
+    bool retry; /* scheduled messages only: list only those that wait for a retry */
     /* only the messages of this group. A page can then be empty although it has a
-     * `cursor`. Nodes before release 0.9.0 ignore it; 1..LIMIT_GROUP bytes */
+     * `cursor`; 1..LIMIT_GROUP bytes */
     struct slice group;
 };
 
@@ -918,9 +915,8 @@ struct op_modify {
     struct optional_ms lease;
     /* cancel only: also parked messages, and ready ones that were never delivered */
     bool include_ready;
-    /* cancel only: also leased messages; their receipts become stale. From cluster
-     * level 7 on, it implies `include_returned` (CANCEL: also LEASED ones; their
-     * receipts become stale) */
+    /* cancel only: also leased messages; their receipts become stale. It implies
+     * `include_returned` (CANCEL: also LEASED ones; their receipts become stale) */
     bool revoke;
     /* fail with VersionMismatch unless the message has this version; 1..INT64_MAX */
     uint64_t if_version;
@@ -934,8 +930,7 @@ struct op_modify {
     bool include_returned;
     /* cancel only: 16 unique bytes, best a big-endian time or counter and then 8
      * random bytes. For five minutes after a success, a repeat with the same value
-     * changes nothing and gets the same response. Ignored below cluster level 6; 16
-     * bytes */
+     * changes nothing and gets the same response; 16 bytes */
     struct slice attempt;
     struct slice publisher; /* set by the state machine: change only the timers of this user */
 };
@@ -1083,8 +1078,8 @@ struct op_subscribe {
      * well; each takes one of `credit`; 0..LIMIT_WATCH_BYTES bytes */
     struct slice watch;
     uint64_t push_version; /* as in RECEIVE. A stale version ends the subscription */
-    bool isolate; /* as in RECEIVE; ignored below cluster level 5 */
-    uint32_t max_run; /* as in RECEIVE; ignored below cluster level 5; 1..LIMIT_BATCH */
+    bool isolate; /* as in RECEIVE */
+    uint32_t max_run; /* as in RECEIVE; 1..LIMIT_BATCH */
     /* report in `cancelled` when a message that is leased under this subscription's
      * `consumer` name is cancelled */
     bool report_cancels;
@@ -1302,8 +1297,8 @@ struct op_topic_label {
 struct op_recur_set {
     struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
     struct slice key; /* name of the rule within the queue; 1..LIMIT_KEY bytes */
-    /* the message to send, without `delay` and `dedup_id`. From cluster level 2 on,
-     * its `deliver_at` is the earliest firing and the origin of `every` */
+    /* the message to send, without `delay` and `dedup_id`. Its `deliver_at` is the
+     * earliest firing and the origin of `every` */
     struct op_send_entry *template;
     /* ms between firings; give this or `cron`;
      * LIMIT_EVERY_MIN_MS..LIMIT_DELAY_HARD_MS */
@@ -1338,9 +1333,7 @@ struct op_recur_list {
     struct slice after;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
-    /* only the rule with this key. Nodes before release 0.9.0 ignore it;
-     * 1..LIMIT_KEY bytes */
-    struct slice key;
+    struct slice key; /* only the rule with this key; 1..LIMIT_KEY bytes */
 };
 
 /* Without attributes and limits the policy is removed. */
@@ -1461,9 +1454,7 @@ struct op_grant_set {
     struct slice user;
     /* a name, a prefix followed by `*`, or `*` for all; 1..LIMIT_SCOPE bytes */
     struct slice scope;
-    /* sum of the permissions; 0 removes the grant. `schedule` and `backup` need
-     * cluster level 5, and `view` level 9; 0..127 */
-    uint32_t rights;
+    uint32_t rights; /* sum of the permissions; 0 removes the grant; 0..127 */
 };
 
 struct op_grant_list {
@@ -1595,15 +1586,11 @@ struct op_topic_prepare {
     /* with `session`: number of this request, as for SEND; 1..INT64_MAX */
     uint64_t sequence;
     struct slice user; /* only in the log: the publisher; 1..LIMIT_USER bytes */
-    /* for gateways: who is to answer its checks. Ignored below cluster level 6;
-     * 1..LIMIT_TAG bytes */
+    /* for gateways: who is to answer its checks; 1..LIMIT_TAG bytes */
     struct slice checker;
     bool history; /* for gateways: begin the topic's history, as TOPIC_HISTORY does */
-    /* for workers: use the reserve of a full cluster or budget. Ignored below
-     * cluster level 8 */
-    bool reserve;
-    /* for workers: exceed `max_messages` and `max_bytes` of a full subscriber.
-     * Ignored below cluster level 8 */
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
+    /* for workers: exceed `max_messages` and `max_bytes` of a full subscriber */
     bool overfill;
 };
 
@@ -1625,8 +1612,8 @@ struct op_topic_check {
     struct slice filter;
     /* only in the log: the caller, unless it manages the topic; 1..LIMIT_USER bytes */
     struct slice user;
-    /* for gateways: take only the messages that were prepared with this `checker`.
-     * Ignored below cluster level 6; 1..LIMIT_TAG bytes */
+    /* for gateways: take only the messages that were prepared with this `checker`;
+     * 1..LIMIT_TAG bytes */
     struct slice checker;
     bool unassigned; /* with `checker`: also take those that have none */
 };
@@ -1719,9 +1706,7 @@ struct op_failed_list {
     struct slice cursor;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
-    /* with `last_error`: also those whose error contains it. Ignored below cluster
-     * level 7 */
-    bool partial;
+    bool partial; /* with `last_error`: also those whose error contains it */
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
@@ -1742,9 +1727,7 @@ struct op_failed_retry {
     bool all; /* all dead letters of the queue */
     /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
-    /* with `last_error`: also those whose error contains it. Ignored below cluster
-     * level 7 */
-    bool partial;
+    bool partial; /* with `last_error`: also those whose error contains it */
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
@@ -1760,9 +1743,7 @@ struct op_failed_delete {
     bool all; /* all dead letters of the queue */
     /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
-    /* with `last_error`: also those whose error contains it. Ignored below cluster
-     * level 7 */
-    bool partial;
+    bool partial; /* with `last_error`: also those whose error contains it */
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
@@ -1806,9 +1787,7 @@ struct op_retrying_list {
     struct slice cursor;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
-    /* with `last_error`: also those whose error contains it. Ignored below cluster
-     * level 7 */
-    bool partial;
+    bool partial; /* with `last_error`: also those whose error contains it */
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
@@ -1935,15 +1914,12 @@ struct op_bundle_open {
     struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
     /* 1 = a dead part holds the final job back until it is retried or deleted; 2 =
      * it does not; 3 = every part must succeed, so a removed one holds it back too,
-     * until BUNDLE_RELEASE. Default 1. The value 3 needs cluster level 8; 1..3;
-     * default 1 */
+     * until BUNDLE_RELEASE. Default 1; 1..3; default 1 */
     enum bundle_on_dead on_dead;
     /* the bundle is abandoned unless it is closed within this many ms; default one
      * day; 1000..LIMIT_RETENTION_MAX_MS; default 86400000 */
     int64_t close_within_ms;
-    /* for workers: use the reserve of a full cluster or budget. Ignored below
-     * cluster level 8 */
-    bool reserve;
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
 };
 
 struct op_bundle_close {
@@ -1953,9 +1929,7 @@ struct op_bundle_close {
      * cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle
      * only finishes */
     struct op_send_entry *final_job;
-    /* for workers: use the reserve of a full cluster or budget. Ignored below
-     * cluster level 8 */
-    bool reserve;
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
 };
 
 struct op_bundle_cancel {
@@ -1979,8 +1953,7 @@ struct op_bundle_list {
     struct slice after;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
-    /* list only the bundles that are `stuck`. It finds none below cluster level 8 */
-    bool stuck;
+    bool stuck; /* list only the bundles that are `stuck` */
 };
 
 struct op_bundle_release {
@@ -1994,7 +1967,7 @@ struct op_receive_withdraw {
 
 struct op_hello_reply {
     uint32_t version; /* the highest version that both sides support */
-    struct slice server; /* program and version ("holdfastd 0.1.0") */
+    struct slice server; /* program and version ("holdfastd 0.9.0") */
     uint64_t node; /* id of this node */
     uint64_t leader_id; /* node id of the leader; 0 or absent = unknown */
     struct slice leader; /* client address of the leader, `HOST:PORT` */
@@ -2005,6 +1978,9 @@ struct op_hello_reply {
      * `SCRAM-SHA-256 TOKEN`; absent = no login is required */
     struct slice auth;
     uint64_t cluster_id; /* as in NODE_STATUS */
+    uint32_t level; /* as in NODE_STATUS; absent if the node is of release 0.9.0 */
+    /* as in NODE_STATUS; absent if the node is of release 0.9.0 */
+    uint32_t level_highest;
 };
 
 struct op_member {
@@ -2014,16 +1990,15 @@ struct op_member {
     struct slice client_address; /* address for clients */
     /* last log index that the member is known to have; only the leader reports it */
     uint64_t match;
-    /* the member is up, and neither stuck nor catching up, as far as this node
-     * knows. In release 0.1.0 only the leader reports it */
+    /* the member is up, and neither stuck nor catching up, as far as this node knows */
     bool reachable;
     /* of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5
      * links; stuck in 6 a sync, 7 applying, 8 a checkpoint, 9 replication */
     enum condition condition;
-    /* of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires
-     * logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits
-     * remote clients without a login or certificate; 32 a restart would leave it
-     * with a certificate that cannot be used */
+    /* of a running member, the sum of: 1 always; 2 it requires logins; 4 it requires
+     * TLS; 8 it requires client certificates; 16 it admits remote clients without a
+     * login or certificate; 32 a restart would leave it with a certificate that
+     * cannot be used */
     uint32_t security;
 };
 
@@ -2202,8 +2177,7 @@ struct op_queue_info {
     struct slice pause_reason; /* the reason that was given to PAUSE */
     /* strings that users keep with the queue; raw msgpack; 0..LIMIT_LABELS */
     struct slice labels;
-    /* Unix ms when it was created; 0 or absent if that was before cluster level 2 */
-    int64_t created_at;
+    int64_t created_at; /* Unix ms when it was created; 0 or absent = unknown */
     /* Unix ms when it was created or last changed; 0 or absent = unknown */
     int64_t changed_at;
     /* QUEUE_SEARCH only: the value that it was sorted by, to request the next page */
@@ -2403,8 +2377,7 @@ struct op_message {
      * SIMPLIFIED; the first two, and any that is pushed, come with the `topic` and
      * the subscription's `name`; raw msgpack; 0..3 */
     struct slice notice;
-    /* Unix ms of its last redrive; 0 = never, or before cluster level 4 */
-    int64_t redriven_at;
+    int64_t redriven_at; /* Unix ms of its last redrive; 0 = never, or unknown */
     /* only in a receive with `isolate`: 1 if its last lease expired, 2 if that
      * happened at least twice in a row */
     enum suspicion suspect;

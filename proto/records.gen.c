@@ -418,8 +418,7 @@ static const struct field op_queue_list_fields[] = {
     {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
      .offset = offsetof(struct op_queue_list, id),
      .offset_more = offsetof(struct op_queue_list, has_id), .low = INT64_MIN,
-     .high = INT64_MAX,
-     .meaning = "only the queue that holds this message; nodes before release 0.3.0 ignore it"},
+     .high = INT64_MAX, .meaning = "only the queue that holds this message"},
 };
 
 static uint64_t op_queue_list_present(const void *base)
@@ -673,7 +672,7 @@ static const struct field op_send_entry_fields[] = {
     {.number = FIELD_PARTITION, .kind = KIND_U32,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_send_entry, partition), .low = 1, .high = 65535,
-     .meaning = "for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and by topics below cluster level 6"},
+     .meaning = "for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages"},
     {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_send_entry, bundle), .low = 1, .high = LIMIT_KEY,
      .meaning = "the message becomes a part of this [bundle](bundles.md), which must be open or closed. Only in SEND and TX"},
@@ -861,7 +860,7 @@ static const struct field op_settle_entry_fields[] = {
      .meaning = "extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message is ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds"},
     {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
      .offset = offsetof(struct op_settle_entry, reason), .high = LIMIT_ERROR,
-     .meaning = "why the message failed; a longer string loses its middle. Only for fail, reject and park, and from cluster level 5 on for release"},
+     .meaning = "why the message failed; a longer string loses its middle. Only for release, fail, reject and park"},
     {.number = FIELD_RANK, .kind = KIND_BOUND, .flags = FIELD_FROM_LEVEL(2),
      .offset = offsetof(struct op_settle_entry, rank),
      .offset_more = offsetof(struct op_settle_entry, has_rank), .high = UINT32_MAX,
@@ -869,15 +868,15 @@ static const struct field op_settle_entry_fields[] = {
     {.number = FIELD_RESULT, .kind = KIND_BYTES,
      .flags = FIELD_TOO_LARGE | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_settle_entry, result), .high = LIMIT_RESULT,
-     .meaning = "the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below cluster level 7"},
+     .meaning = "the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack"},
     {.number = FIELD_PROGRESS, .kind = KIND_TEXT,
      .flags = FIELD_CUT | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_settle_entry, progress), .high = LIMIT_PROGRESS,
-     .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below cluster level 7"},
+     .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend"},
     {.number = FIELD_MEANS, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_settle_entry, means), .low = 1, .high = 4,
      .words = "failed|skipped|continued|unreported", .enumeration = &ack_meaning_names,
-     .meaning = "the ack is [no success](jobs.md#acks-that-are-no-success): 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored below cluster level 8"},
+     .meaning = "the ack is [no success](jobs.md#acks-that-are-no-success): 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack"},
     {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
      .flags = FIELD_CUT | FIELD_CUT_MIDDLE | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_settle_entry, last_error), .high = LIMIT_ERROR,
@@ -1009,10 +1008,10 @@ static const struct field op_peek_fields[] = {
      .meaning = "scheduled messages only: due before this time, in Unix ms; must be later than `from`"},
     {.number = FIELD_RETRY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_peek, retry), .high = 1,
-     .meaning = "scheduled messages only: list only those that wait for a retry; needs cluster level 5"},
+     .meaning = "scheduled messages only: list only those that wait for a retry"},
     {.number = FIELD_GROUP, .kind = KIND_TEXT,
      .offset = offsetof(struct op_peek, group), .low = 1, .high = LIMIT_GROUP,
-     .meaning = "only the messages of this group. A page can then be empty although it has a `cursor`. Nodes before release 0.9.0 ignore it"},
+     .meaning = "only the messages of this group. A page can then be empty although it has a `cursor`"},
 };
 
 static uint64_t op_peek_present(const void *base)
@@ -1083,7 +1082,7 @@ static const struct field op_modify_fields[] = {
      .meaning = "cancel only: also parked messages, and ready ones that were never delivered"},
     {.number = FIELD_REVOKE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_modify, revoke), .high = 1,
-     .meaning = "cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies `include_returned`"},
+     .meaning = "cancel only: also leased messages; their receipts become stale. It implies `include_returned`"},
     {.number = FIELD_IF_VERSION, .kind = KIND_U64,
      .offset = offsetof(struct op_modify, if_version), .low = 1, .high = INT64_MAX,
      .meaning = "fail with VersionMismatch unless the message has this version"},
@@ -1101,7 +1100,7 @@ static const struct field op_modify_fields[] = {
      .meaning = "cancel only: also messages that are ready again after a delivery"},
     {.number = FIELD_ATTEMPT, .kind = KIND_BYTES, .flags = FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_modify, attempt), .low = 16, .high = 16,
-     .meaning = "cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes after a success, a repeat with the same value changes nothing and gets the same response. Ignored below cluster level 6"},
+     .meaning = "cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes after a success, a repeat with the same value changes nothing and gets the same response"},
 };
 
 static uint64_t op_modify_present(const void *base)
@@ -1434,10 +1433,10 @@ static const struct field op_subscribe_fields[] = {
      .meaning = "as in RECEIVE. A stale version ends the subscription"},
     {.number = FIELD_ISOLATE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_subscribe, isolate), .high = 1,
-     .meaning = "as in RECEIVE; ignored below cluster level 5"},
+     .meaning = "as in RECEIVE"},
     {.number = FIELD_MAX_RUN, .kind = KIND_U32,
      .offset = offsetof(struct op_subscribe, max_run), .low = 1, .high = LIMIT_BATCH,
-     .meaning = "as in RECEIVE; ignored below cluster level 5"},
+     .meaning = "as in RECEIVE"},
     {.number = FIELD_REPORT_CANCELS, .kind = KIND_BOOL, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_subscribe, report_cancels), .high = 1,
      .meaning = "report in `cancelled` when a message that is leased under this subscription's `consumer` name is cancelled"},
@@ -2001,7 +2000,7 @@ static const struct field op_recur_set_fields[] = {
     {.number = FIELD_TEMPLATE, .kind = KIND_RECORD, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_recur_set, template),
      .record = &op_send_entry_record,
-     .meaning = "the message to send, without `delay` and `dedup_id`. From cluster level 2 on, its `deliver_at` is the earliest firing and the origin of `every`"},
+     .meaning = "the message to send, without `delay` and `dedup_id`. Its `deliver_at` is the earliest firing and the origin of `every`"},
     {.number = FIELD_EVERY, .kind = KIND_I64,
      .offset = offsetof(struct op_recur_set, every_ms), .low = LIMIT_EVERY_MIN_MS,
      .high = LIMIT_DELAY_HARD_MS, .meaning = "ms between firings; give this or `cron`"},
@@ -2080,7 +2079,7 @@ static const struct field op_recur_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
     {.number = FIELD_KEY, .kind = KIND_TEXT,
      .offset = offsetof(struct op_recur_list, key), .low = 1, .high = LIMIT_KEY,
-     .meaning = "only the rule with this key. Nodes before release 0.9.0 ignore it"},
+     .meaning = "only the rule with this key"},
 };
 
 static uint64_t op_recur_list_present(const void *base)
@@ -2397,7 +2396,7 @@ static const struct field op_grant_set_fields[] = {
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_SUM,
      .offset = offsetof(struct op_grant_set, rights), .high = 127,
      .words = "send|receive|manage|cluster|schedule|backup|view",
-     .meaning = "sum of the permissions; 0 removes the grant. `schedule` and `backup` need cluster level 5, and `view` level 9"},
+     .meaning = "sum of the permissions; 0 removes the grant"},
 };
 
 static uint64_t op_grant_set_present(const void *base)
@@ -2742,17 +2741,17 @@ static const struct field op_topic_prepare_fields[] = {
     {.number = FIELD_CHECKER, .kind = KIND_TEXT,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_topic_prepare, checker), .low = 1, .high = LIMIT_TAG,
-     .meaning = "for gateways: who is to answer its checks. Ignored below cluster level 6"},
+     .meaning = "for gateways: who is to answer its checks"},
     {.number = FIELD_HISTORY, .kind = KIND_BOOL,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, history), .high = 1,
      .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, overfill), .high = 1,
-     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full subscriber. Ignored below cluster level 8"},
+     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full subscriber"},
 };
 
 static uint64_t op_topic_prepare_present(const void *base)
@@ -2824,7 +2823,7 @@ static const struct field op_topic_check_fields[] = {
     {.number = FIELD_CHECKER, .kind = KIND_TEXT,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_topic_check, checker), .low = 1, .high = LIMIT_TAG,
-     .meaning = "for gateways: take only the messages that were prepared with this `checker`. Ignored below cluster level 6"},
+     .meaning = "for gateways: take only the messages that were prepared with this `checker`"},
     {.number = FIELD_UNASSIGNED, .kind = KIND_BOOL,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_topic_check, unassigned), .high = 1,
@@ -3039,14 +3038,14 @@ static const struct field op_failed_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
     {.number = FIELD_PARTIAL, .kind = KIND_BOOL,
      .offset = offsetof(struct op_failed_list, partial), .high = 1,
-     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
-    {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
+     .meaning = "with `last_error`: also those whose error contains it"},
+    {.number = FIELD_TAG, .kind = KIND_TEXT,
      .offset = offsetof(struct op_failed_list, tag), .low = 1, .high = LIMIT_TAG,
      .meaning = "only those with this tag"},
-    {.number = FIELD_KEY, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
      .offset = offsetof(struct op_failed_list, key), .low = 1, .high = LIMIT_KEY,
      .meaning = "only those that have this key"},
-    {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
+    {.number = FIELD_GROUP, .kind = KIND_TEXT,
      .offset = offsetof(struct op_failed_list, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only those of this group"},
 };
@@ -3110,7 +3109,7 @@ static const struct field op_failed_retry_fields[] = {
      .meaning = "from the previous response; not together with `entries`"},
     {.number = FIELD_PARTIAL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_failed_retry, partial), .high = 1,
-     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
+     .meaning = "with `last_error`: also those whose error contains it"},
     {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_failed_retry, tag), .low = 1, .high = LIMIT_TAG,
      .meaning = "only those with this tag"},
@@ -3164,7 +3163,7 @@ static const struct field op_failed_delete_fields[] = {
      .meaning = "from the previous response; not together with `entries`"},
     {.number = FIELD_PARTIAL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_failed_delete, partial), .high = 1,
-     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
+     .meaning = "with `last_error`: also those whose error contains it"},
     {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_failed_delete, tag), .low = 1, .high = LIMIT_TAG,
      .meaning = "only those with this tag"},
@@ -3291,17 +3290,17 @@ static const struct field op_retrying_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
     {.number = FIELD_PARTIAL, .kind = KIND_BOOL,
      .offset = offsetof(struct op_retrying_list, partial), .high = 1,
-     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
-    {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
+     .meaning = "with `last_error`: also those whose error contains it"},
+    {.number = FIELD_TAG, .kind = KIND_TEXT,
      .offset = offsetof(struct op_retrying_list, tag), .low = 1, .high = LIMIT_TAG,
      .meaning = "only those with this tag"},
-    {.number = FIELD_KEY, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
      .offset = offsetof(struct op_retrying_list, key), .low = 1, .high = LIMIT_KEY,
      .meaning = "only those that have this key"},
-    {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
+    {.number = FIELD_GROUP, .kind = KIND_TEXT,
      .offset = offsetof(struct op_retrying_list, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only those of this group"},
-    {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(10),
+    {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_retrying_list, include_ready), .high = 1,
      .meaning = "then also the ready messages that have failed. One that becomes ready between two pages may be listed twice"},
 };
@@ -3642,14 +3641,14 @@ static const struct field op_bundle_open_fields[] = {
      .offset = offsetof(struct op_bundle_open, on_dead), .low = 1, .high = 3,
      .absent = 1, .words = "wait|continue|require_success",
      .enumeration = &bundle_on_dead_names,
-     .meaning = "1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs cluster level 8"},
+     .meaning = "1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1"},
     {.number = FIELD_CLOSE_WITHIN, .kind = KIND_I64,
      .offset = offsetof(struct op_bundle_open, close_within_ms), .low = 1000,
      .high = LIMIT_RETENTION_MAX_MS, .absent = 86400000,
      .meaning = "the bundle is abandoned unless it is closed within this many ms; default one day"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_bundle_open, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static uint64_t op_bundle_open_present(const void *base)
@@ -3678,7 +3677,7 @@ static const struct field op_bundle_close_fields[] = {
      .meaning = "the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_bundle_close, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static uint64_t op_bundle_close_present(const void *base)
@@ -3753,7 +3752,7 @@ static const struct field op_bundle_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
     {.number = FIELD_STUCK, .kind = KIND_BOOL,
      .offset = offsetof(struct op_bundle_list, stuck), .high = 1,
-     .meaning = "list only the bundles that are `stuck`. It finds none below cluster level 8"},
+     .meaning = "list only the bundles that are `stuck`"},
 };
 
 static uint64_t op_bundle_list_present(const void *base)
@@ -3827,6 +3826,12 @@ static const struct field op_hello_reply_fields[] = {
     {.number = FIELD_CLUSTER_ID, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_hello_reply, cluster_id),
      .meaning = "as in NODE_STATUS"},
+    {.number = FIELD_LEVEL, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_hello_reply, level), .high = UINT32_MAX,
+     .meaning = "as in NODE_STATUS; absent if the node is of release 0.9.0"},
+    {.number = FIELD_LEVEL_HIGHEST, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_hello_reply, level_highest), .high = UINT32_MAX,
+     .meaning = "as in NODE_STATUS; absent if the node is of release 0.9.0"},
 };
 
 static uint64_t op_hello_reply_present(const void *base)
@@ -3842,7 +3847,9 @@ static uint64_t op_hello_reply_present(const void *base)
            (uint64_t)(r->term != 0) << 5 |
            (uint64_t)(r->frame_bytes_max != 0) << 6 |
            (uint64_t)(r->auth.data != NULL) << 7 |
-           (uint64_t)(r->cluster_id != 0) << 8;
+           (uint64_t)(r->cluster_id != 0) << 8 |
+           (uint64_t)(r->level != 0) << 9 |
+           (uint64_t)(r->level_highest != 0) << 10;
 }
 
 static const struct field op_member_fields[] = {
@@ -3863,14 +3870,14 @@ static const struct field op_member_fields[] = {
      .meaning = "last log index that the member is known to have; only the leader reports it"},
     {.number = FIELD_REACHABLE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_member, reachable), .high = 1,
-     .meaning = "the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only the leader reports it"},
+     .meaning = "the member is up, and neither stuck nor catching up, as far as this node knows"},
     {.number = FIELD_CONDITION, .kind = KIND_U32,
      .offset = offsetof(struct op_member, condition), .high = UINT32_MAX,
      .enumeration = &condition_names,
      .meaning = "of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7 applying, 8 a checkpoint, 9 replication"},
     {.number = FIELD_SECURITY, .kind = KIND_U32,
      .offset = offsetof(struct op_member, security), .high = UINT32_MAX,
-     .meaning = "of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a certificate that cannot be used"},
+     .meaning = "of a running member, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a certificate that cannot be used"},
 };
 
 static uint64_t op_member_present(const void *base)
@@ -4392,7 +4399,7 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_CREATED_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_queue_info, created_at), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "Unix ms when it was created; 0 or absent if that was before cluster level 2"},
+     .meaning = "Unix ms when it was created; 0 or absent = unknown"},
     {.number = FIELD_CHANGED_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_queue_info, changed_at), .low = INT64_MIN,
      .high = INT64_MAX,
@@ -4971,7 +4978,7 @@ static const struct field op_message_fields[] = {
     {.number = FIELD_REDRIVEN_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_message, redriven_at), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "Unix ms of its last redrive; 0 = never, or before cluster level 4"},
+     .meaning = "Unix ms of its last redrive; 0 = never, or unknown"},
     {.number = FIELD_SUSPECT, .kind = KIND_U32,
      .offset = offsetof(struct op_message, suspect), .high = UINT32_MAX,
      .enumeration = &suspicion_names,

@@ -111,44 +111,4 @@ static inline bool *reserve_field_overfill(struct op_request *r)
     }
 }
 
-/* The cluster level at which the operation got `reserve`, or 0. */
-static inline uint32_t reserve_level_of_reserve(enum op_code op)
-{
-    switch (op) {
-    case OP_QUEUE_CREATE:
-        return 7;
-    case OP_SEND:
-        return 7;
-    case OP_PUBLISH:
-        return 7;
-    case OP_TOPIC_CREATE:
-        return 7;
-    case OP_TOPIC_SUBSCRIBE:
-        return 7;
-    case OP_TOPIC_PREPARE:
-        return 8;
-    case OP_BUNDLE_OPEN:
-        return 8;
-    case OP_BUNDLE_CLOSE:
-        return 8;
-    default:
-        return 0;
-    }
-}
-
-/* The cluster level at which the operation got `overfill`, or 0. */
-static inline uint32_t reserve_level_of_overfill(enum op_code op)
-{
-    switch (op) {
-    case OP_SEND:
-        return 7;
-    case OP_PUBLISH:
-        return 7;
-    case OP_TOPIC_PREPARE:
-        return 8;
-    default:
-        return 0;
-    }
-}
-
 #endif

@@ -37,6 +37,22 @@ static int64_t *wait_of(struct op_request *request)
     }
 }
 
+bool client_level_is_too_low(struct hf_client *c, unsigned node, uint64_t since_id,
+                             struct hf_error *error)
+{
+    const struct link *link = &c->finder.nodes[node].link;
+
+    if (!finder_confirm_level(&c->finder, node, since_id, client_now_ms())) {
+        return false;
+    }
+    (void)client_error(error, HF_E_UNSUPPORTED,
+                       "%s needs cluster level %u, but the cluster is at level %u: upgrade all "
+                       "nodes, then run 'holdfast cluster upgrade'",
+                       link->excess->name, link->excess->level, link->level);
+    snprintf(error->element, sizeof error->element, "%s", link->excess->name);
+    return true;
+}
+
 static void write_call(struct hf_client *c, struct client_call *call, unsigned node,
                        struct link *link)
 {
@@ -58,7 +74,16 @@ static void write_call(struct hf_client *c, struct client_call *call, unsigned n
         client_take_off(c, call, node);
         return;
     }
-    (void)client_error(&error, rc, "%s", status_text(rc));
+    if (rc != HF_E_UNSUPPORTED) {
+        (void)client_error(&error, rc, "%s", status_text(rc));
+    } else if (!client_level_is_too_low(c, node, call->request.id, &error)) {
+        return;
+    } else if (call->doubt && !call->read) {
+        (void)client_error(&error, HF_E_UNKNOWN_OUTCOME,
+                           "the request may or may not have taken effect, and cannot be retried "
+                           "at cluster level %u",
+                           link->level);
+    }
     client_end_failed(c, call, &error);
 }
 
@@ -113,8 +138,8 @@ static void write_waiting(struct hf_client *c, int64_t now_ms)
             continue;
         }
         link = link_for(c, call, &node, now_ms);
-        if (link == NULL || reject_late_send(c, call, now_ms) ||
-            link_backlog(link) > CLIENT_BACKLOG_BYTES) {
+        if (link == NULL || finder_asks_level(&c->finder, node) ||
+            reject_late_send(c, call, now_ms) || link_backlog(link) > CLIENT_BACKLOG_BYTES) {
             continue;
         }
         if (call->node < 0 && c->flying_count >= c->inflight_max) {
@@ -323,6 +348,10 @@ static void step_finder(struct hf_client *c, int64_t now_ms)
     want.flying = c->flying_count > 0;
     want.timeout_ms = c->timeout_ms;
     want.only_waiting = c->flying_count == c->polls_flying;
+    if (c->finder.leader >= 0 && finder_asks_level(&c->finder, (unsigned)c->finder.leader)) {
+        want.leader = want.flying = true;
+        want.only_waiting = false;
+    }
     client_subscriptions_want(c, &want);
     client_consumers_want(c, &want);
     finder_step(&c->finder, &want, now_ms);

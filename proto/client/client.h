@@ -117,7 +117,6 @@ struct hf_client {
     struct hf_stamp stamp;
     int64_t polled_ms; /* when the sockets were last looked at */
     int64_t late_ms;   /* what arrived now may have been there for so long */
-    uint32_t known_level; /* the cluster has at least this one */
     bool knows_clock;
     int64_t clock_offset_ms; /* cluster time minus client_now_ms */
     unsigned forks;          /* see client_fork.c */
@@ -137,6 +136,12 @@ struct hf_client {
     void (*on_begin)(void *ctx); /* see client_on_begin */
     void *begin_ctx;
 };
+
+/* link_request has just refused a request to this node with HF_E_UNSUPPORTED. True: that stands, and
+ * *error explains it. False: write the request again when the node has confirmed its level.
+ * `since_id` is an id from when the request began. */
+bool client_level_is_too_low(struct hf_client *c, unsigned node, uint64_t since_id,
+                             struct hf_error *error);
 
 /* ---- calls (client_call.c) ---- */
 
@@ -445,9 +450,6 @@ int client_read_attributes(struct slice raw, struct arena *arena,
 int client_read_texts(struct slice raw, struct arena *arena,
                       const struct hf_bytes **out, size_t *count);
 
-/* HF_E_UNSUPPORTED if the cluster is below this level. Ask before you send a field that
- * must not be ignored: a node of an older release skips the fields that it does not know. */
-int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error);
 /* client_backup.c: everything that was confirmed before position->cluster_ms is at or below
  * position->index. */
 int client_leader_position(struct hf_client *c, struct op_stamp *position, struct hf_error *error);

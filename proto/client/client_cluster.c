@@ -323,31 +323,6 @@ static size_t without_twins(struct hf_node *nodes, size_t count)
     return kept;
 }
 
-int client_check_level(struct hf_client *c, const struct op_node_status_reply *status,
-                       uint32_t level, struct hf_error *error)
-{
-    c->known_level = status->level > c->known_level ? status->level : c->known_level;
-    return c->known_level >= level
-               ? HF_OK
-               : client_error(error, HF_E_UNSUPPORTED,
-                              "this needs cluster level %u: upgrade all nodes", level);
-}
-
-int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error)
-{
-    struct client_call *call;
-    struct op_reply reply;
-    int rc;
-
-    if (c->known_level >= level) { /* it never falls */
-        return HF_OK;
-    }
-    call = client_call_new(OP_NODE_STATUS);
-    rc = call != NULL ? client_ask_numbers(c, call, &reply, error)
-                      : client_out_of_memory(error);
-    return rc == HF_OK ? client_check_level(c, &reply.node_status, level, error) : rc;
-}
-
 /* The member at this address, as the first node that lists one sees it. */
 static const struct hf_member *member_at(const struct hf_node *nodes, size_t count,
                                          const char *address)

@@ -198,11 +198,6 @@ void client_report_leader(struct hf_client *c, int64_t now_ms)
 
 /* ---- what is known of the cluster ---- */
 
-uint32_t client_known_level(const struct hf_client *c)
-{
-    return c->known_level;
-}
-
 int64_t client_cluster_ms(const struct hf_client *c)
 {
     return client_now_ms() + c->clock_offset_ms;

@@ -20,7 +20,7 @@ void hf_client_gather_sends(struct hf_client *c, int on)
     c->gathers = on != 0;
 }
 
-/* A node refuses a whole batch for one entry that it cannot read. */
+/* A whole batch is refused for one entry that is invalid, or above the cluster's level. */
 static bool is_readable(struct hf_client *c, const struct op_request *request)
 {
     struct op_buffer bytes = {0};
@@ -28,6 +28,11 @@ static bool is_readable(struct hf_client *c, const struct op_request *request)
     struct op_error error;
     int rc = op_encode_request(request, &bytes);
 
+    if (rc == HF_OK &&
+        level_find_excess(slice_of(bytes.data, bytes.len),
+                          finder_leader_link(&c->finder)->level) != NULL) {
+        rc = HF_E_UNSUPPORTED;
+    }
     if (rc == HF_OK) {
         arena_reset(&c->arena);
         rc = op_decode_request(slice_of(bytes.data, bytes.len), &c->arena, &decoded,

@@ -97,10 +97,7 @@ int hf_topic_check_filter(struct hf_client *c, const char *topic, const char *fi
         return client_error(error, HF_E_INVALID_ARGUMENT,
                             "max must be 1..%u and the wait not negative", LIMIT_BATCH);
     }
-    rc = filters ? client_require_level(c, 5, error) : HF_OK;
-    if (rc == HF_OK) {
-        rc = client_call_about(OP_TOPIC_CHECK, topic, &call, error);
-    }
+    rc = client_call_about(OP_TOPIC_CHECK, topic, &call, error);
     if (rc != HF_OK) {
         return rc;
     }

@@ -95,16 +95,7 @@ int hf_queue_ensure(struct hf_client *c, const char *queue,
                     const struct hf_attribute *attributes, size_t count, int *existed,
                     struct hf_error *error)
 {
-    int rc = with_attributes(c, OP_QUEUE_CREATE, true, queue, attributes, count, existed,
-                             error);
-
-    if (rc != HF_E_QUEUE_EXISTS) { /* A node of release 0.3.0 ignores `ensure`. */
-        return rc;
-    }
-    if (existed != NULL) {
-        *existed = 1;
-    }
-    return client_error(error, HF_OK, "%s", "");
+    return with_attributes(c, OP_QUEUE_CREATE, true, queue, attributes, count, existed, error);
 }
 
 int hf_queue_set(struct hf_client *c, const char *queue,
@@ -177,10 +168,6 @@ static int purge_in_steps(struct hf_client *c, const char *queue, struct op_queu
     uint64_t purged = 0;
     int rc = client_check_name(queue, error);
 
-    if (rc == HF_OK && purge.history) {
-        /* An older node would skip the field, and delete the messages. */
-        rc = client_require_level(c, 7, error);
-    }
     while (rc == HF_OK && has_more(last)) {
         struct client_call *call = client_call_new(OP_QUEUE_PURGE);
 
@@ -232,9 +219,6 @@ static int replay_steps(struct hf_client *c, const char *queue,
 
     if (count != NULL) {
         *count = 0;
-    }
-    if (rc == HF_OK && by_due) {
-        rc = client_require_level(c, 4, error);
     }
     while (rc == HF_OK && has_more(last)) {
         struct client_call *call = client_call_new(OP_REPLAY);
@@ -499,9 +483,7 @@ uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
 
 uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which)
 {
-    const struct op_queue_info *info = info_of(queues, which);
-
-    return info->dead > info->parked ? info->dead : info->parked; /* 0.2.0 has no `dead` */
+    return info_of(queues, which)->dead;
 }
 
 uint64_t hf_queue_retrying(const struct hf_queues *queues, size_t which)

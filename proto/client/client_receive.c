@@ -335,7 +335,7 @@ static void on_cancelled(struct client_call *call, const struct hf_error *error,
                          const struct op_reply *reply, struct client_answer *kept)
 {
     (void)call;
-    (void)error; /* Unsupported below level 4, where nothing can be done */
+    (void)error; /* If the cancel has failed, the leases expire. */
     (void)reply;
     (void)kept;
 }

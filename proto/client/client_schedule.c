@@ -98,7 +98,6 @@ static int change_page(struct hf_client *c, enum op_code code, const char *queue
     op->priority = change->priority;
     op->include_ready = change->include_ready != 0;
     op->revoke = change->revoke != 0;
-    op->include_returned = op->revoke; /* Below cluster level 7, revoke does not imply it. */
     op->if_version = change->if_version;
     if (code == OP_TOPIC_MODIFY) {
         const struct op_modify same = *op;
@@ -158,8 +157,8 @@ int client_change(struct hf_client *c, enum op_code code, const char *queue,
     client_answer_free(page);
     if (first.count > 0 && (rc == HF_E_MESSAGE_NOT_FOUND || rc == HF_E_IN_FLIGHT ||
                             rc == HF_E_INVALID_ARGUMENT || rc == HF_E_VERSION_MISMATCH)) {
-        /* None of the last ones could be changed; others were. Below level 7, their number is
-         * not reported. */
+        /* None of the last ones could be changed; others were. A rejection does not say how
+         * many it has left. */
         if (rc != HF_E_MESSAGE_NOT_FOUND) {
             left.left++;
             left.is_lower_bound = 1;

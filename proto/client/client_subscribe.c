@@ -57,13 +57,14 @@ static void switch_off(struct client_subscription *s)
 
 /* ---- asking ---- */
 
-static bool write_request(struct hf_client *c, unsigned node,
-                          struct op_request *request)
+#define LEVEL_PAUSE_MS 5 /* Between attempts while the leader is asked for its level. */
+
+static int write_request(struct hf_client *c, unsigned node, struct op_request *request)
 {
     struct link *link = finder_link(&c->finder, node);
 
     request->id = c->next_id++;
-    return link != NULL && link_request(link, request) == HF_OK;
+    return link != NULL ? link_request(link, request) : HF_E_CLOSED;
 }
 
 /* Each try costs a pause, which grows, before the next. */
@@ -76,13 +77,30 @@ static void pause_after(struct hf_client *c, struct client_subscription *s,
     s->wanted_ms = -1;
 }
 
+/* The SUBSCRIBE with this id needs more than the level of the leader's link. */
+static void wait_for_level(struct hf_client *c, struct client_subscription *s, uint64_t id,
+                           int64_t now_ms)
+{
+    struct hf_error error;
+
+    s->unsupported_id = s->unsupported_id != 0 ? s->unsupported_id : id;
+    if (client_level_is_too_low(c, (unsigned)c->finder.leader, s->unsupported_id, &error)) {
+        s->unsupported_id = 0;
+        pause_after(c, s, 0, now_ms);
+        s->on_refused(s->ctx, &error);
+    } else {
+        s->retry_ms = now_ms + LEVEL_PAUSE_MS;
+        s->wanted_ms = -1;
+    }
+}
+
 static void subscribe(struct hf_client *c, struct client_subscription *s,
                       uint32_t credit, int64_t now_ms)
 {
     struct op_request request = {.op = OP_SUBSCRIBE};
     unsigned leader = (unsigned)c->finder.leader;
     struct op_buffer held = {0};
-    bool written;
+    int rc;
 
     if (PLANTED(client_new_attempt)) {
         client_random(s->attempt);
@@ -103,14 +121,18 @@ static void subscribe(struct hf_client *c, struct client_subscription *s,
     request.subscribe.report_cancels = s->on_cancelled != NULL;
     if (s->list_held != NULL) {
         s->list_held(s->ctx, &held);
-        s->listed = (uint32_t)(held.len / RECEIPT_BYTES);
-        request.subscribe.credit += s->listed;
+        request.subscribe.credit += (uint32_t)(held.len / RECEIPT_BYTES);
         request.subscribe.watch =
             held.len > 0 ? slice_of(held.data, held.len) : slice_text("");
     }
-    written = !held.failed && write_request(c, leader, &request);
+    rc = held.failed ? HF_E_MEMORY_LOW : write_request(c, leader, &request);
     op_buffer_done(&held);
-    if (!written) {
+    if (rc == HF_E_UNSUPPORTED) {
+        wait_for_level(c, s, request.id, now_ms);
+        return;
+    }
+    s->unsupported_id = 0;
+    if (rc != HF_OK) {
         pause_after(c, s, 0, now_ms); /* out of memory */
         return;
     }
@@ -144,7 +166,7 @@ bool client_subscription_is_needed(const struct client_subscription *s, uint32_t
     if (s->offered > 0) {
         return false; /* A lost delivery may need the places of the open offers. */
     }
-    return wanted > 0 || s->held > 0 || (s->listens && !s->needs_credit);
+    return wanted > 0 || s->held > 0 || s->listens;
 }
 
 void client_subscription_step(struct hf_client *c, struct client_subscription *s,
@@ -162,7 +184,7 @@ void client_subscription_step(struct hf_client *c, struct client_subscription *s
                wanted > s->credit) {
         request.credit =
             (struct op_credit){.subscription = s->id, .credit = wanted - s->credit};
-        if (write_request(c, s->node, &request)) {
+        if (write_request(c, s->node, &request) == HF_OK) {
             s->credit = wanted;
         }
     }
@@ -183,7 +205,7 @@ void client_subscription_end(struct hf_client *c, struct client_subscription *s)
     }
     request.unsubscribe.subscription = s->id;
     s->state = SUBSCRIPTION_ENDING;
-    if (write_request(c, s->node, &request)) {
+    if (write_request(c, s->node, &request) == HF_OK) {
         finder_owed(&c->finder, client_now_ms());
     } else {
         switch_off(s);
@@ -248,12 +270,6 @@ static int on_pushed(struct client_subscription *s, struct client_answer *kept)
     }
     s->tries = 0;
     s->may_prefetch = !kept->reply.subscribe.rate_limited;
-    if (count == 0 && ended.len == 0 && reply->cancelled_count == 0) { /* the first reply */
-        s->needs_credit = false;
-        s->watched = ended.data != NULL;
-        s->credit += s->watched ? 0 : s->listed; /* an older node took none for them */
-        s->listed = 0;
-    }
     if (s->state == SUBSCRIPTION_ASKED) {
         s->state = SUBSCRIPTION_ON;
         if (s->on_accepted != NULL) {
@@ -301,10 +317,7 @@ static void on_over(struct hf_client *c, struct client_subscription *s,
     default:
         break;
     }
-    if (!ending && s->listens && !s->needs_credit && error->status == HF_E_INVALID_ARGUMENT &&
-        slice_equal(error->element, slice_text("credit"))) {
-        s->needs_credit = true;
-    } else if (!ending) {
+    if (!ending) {
         pause_after(c, s, error->retry_after_ms, now_ms);
         client_error_from_op(&converted, error);
         s->on_refused(s->ctx, &converted);

@@ -60,9 +60,6 @@ static int subscribe(struct hf_client *c, const char *topic, const char *queue,
     struct client_call *call;
     int rc = client_check_name(queue, error);
 
-    if (rc == HF_OK && where != NULL) {
-        rc = client_require_level(c, 4, error);
-    }
     if (rc == HF_OK) {
         rc = client_call_about(OP_TOPIC_SUBSCRIBE, topic, &call, error);
     }
@@ -332,7 +329,5 @@ int hf_publish_when_due(struct hf_client *c, const char *topic,
                         const struct hf_send_entry *entries, size_t count,
                         struct hf_publish_result *results, struct hf_error *error)
 {
-    int rc = client_require_level(c, 4, error);
-
-    return rc != HF_OK ? rc : publish(c, topic, true, entries, count, results, error);
+    return publish(c, topic, true, entries, count, results, error);
 }

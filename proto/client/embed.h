@@ -98,9 +98,6 @@ struct slice client_slice(struct hf_bytes b);
  * what is packed already. The room was reserved, so that slices into the buffer stay
  * where they are. */
 struct slice client_keep(struct client_call *call, struct slice from, bool copy);
-/* HF_E_UNSUPPORTED if `status` shows that the cluster is below this level. */
-int client_check_level(struct hf_client *c, const struct op_node_status_reply *status,
-                       uint32_t level, struct hf_error *error);
 
 /* A send was rejected, and is repeated after this time. */
 typedef void (*client_pause_fn)(const struct hf_error *rejection, int64_t pause_ms);
@@ -123,7 +120,7 @@ struct client_ticket {
 int client_forward(struct hf_client *c, const struct op_request *request,
                    client_done_fn done, void *ctx, struct client_ticket *ticket);
 /* End the wait of a forwarded receive or check whose `done` has not run. It then ends in the
- * usual way, perhaps with messages. A node before release 0.4.0 lets it wait to its end. */
+ * usual way, perhaps with messages. */
 void client_withdraw(struct client_ticket ticket);
 /* One connection carries so much that waits, and everything else stands behind it. So what
  * client_forward is to begin goes to the client that `lane` names if it can wait. */
@@ -178,16 +175,14 @@ struct client_subscription {
     /* ---- */
     struct client_subscription *next; /* of the client */
     enum subscription_state state;
-    bool wanted;  /* it is off and should not be */
-    bool watched; /* the node that accepted it last reports the end of leases */
-    bool
-        needs_credit; /* The leader is of release 0.5.0 or earlier, and reports no cancels. */
+    bool wanted; /* it is off and should not be */
     bool
         unconfirmed; /* The leader has not confirmed its last end, so a delivery may be lost. */
     bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
     bool probe;        /* of the reply that on_messages gets */
-    uint32_t listed;   /* receipts in its SUBSCRIBE */
     uint64_t id;       /* of its request, 0 while it is off */
+    uint64_t
+        unsupported_id; /* The first of its requests that waits for a higher level, or 0. */
     unsigned node;
     uint32_t credit;
     /* Credit in settles that have no response yet. */
@@ -331,8 +326,6 @@ void client_node_status_begin(struct hf_client *c, const char *address,
 /* connections->items[which] as the node sent it, with the fields that hf_connection lacks. */
 const struct op_connection_info *
 client_connection_info(const struct hf_connections *connections, size_t which);
-/* The cluster has at least this level. */
-uint32_t client_known_level(const struct hf_client *c);
 /* The current time by the cluster's clock. */
 int64_t client_cluster_ms(const struct hf_client *c);
 /* Nodes have indexes below CLIENT_NODES_MAX. NULL: no node has this one. */

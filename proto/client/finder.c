@@ -183,6 +183,27 @@ static void ask_status(struct finder *f, struct finder_node *n, int64_t now_ms)
     n->status_id = ask(f, n, &request, now_ms);
 }
 
+bool finder_asks_level(const struct finder *f, unsigned node)
+{
+    return f->nodes[node].ready_id != 0 || f->nodes[node].level_id != 0;
+}
+
+/* A new leader may be about to apply or raise the level, so the first question is whether it serves. */
+bool finder_confirm_level(struct finder *f, unsigned node, uint64_t since_id, int64_t now_ms)
+{
+    struct op_request request = {.op = OP_NODE_STATUS, .node_status.want_ready = true};
+    struct finder_node *n = &f->nodes[node];
+
+    if (finder_asks_level(f, node)) {
+        return false;
+    }
+    if (n->confirmed_id > since_id) {
+        return true;
+    }
+    n->confirmed_id = n->ready_id = ask(f, n, &request, now_ms);
+    return false;
+}
+
 /* Wiped: it holds what a password was made into. */
 static void forget_login(struct finder_node *n)
 {
@@ -337,6 +358,7 @@ static void disconnect(struct finder_node *n)
     n->hello_id = 0;
     n->status_id = 0;
     n->ping_id = 0;
+    n->ready_id = n->level_id = n->confirmed_id = 0;
 }
 
 void finder_disconnect(struct finder *f)
@@ -680,6 +702,14 @@ static void learn(struct finder *f, const struct op_node_status_reply *status)
     }
 }
 
+/* Not every answer has the levels. One that has none leaves the link as it is. */
+static void set_level(struct finder_node *n, bool leads, uint32_t level, uint32_t level_highest)
+{
+    if (level_highest != 0) {
+        n->link.level = leads && level != 0 ? level : level_highest;
+    }
+}
+
 /* What a hello and a status both tell. False: the link is of no use, and was closed. */
 static bool on_said(struct finder *f, unsigned node, const struct op_hello_reply *said,
                     int64_t now_ms)
@@ -694,6 +724,7 @@ static bool on_said(struct finder *f, unsigned node, const struct op_hello_reply
     foreign = finder_is_foreign(f, node);
     n->leader_id = foreign ? 0 : said->leader_id;
     n->leads = n->leader_id != 0 && n->leader_id == n->node;
+    set_level(n, n->leads, said->level, said->level_highest);
     if (foreign && n->wanted == 0) {
         finder_lose(f, node, now_ms, "it belongs to another cluster");
         n->try_ms = now_ms + FINDER_REDIAL_MS;
@@ -840,7 +871,6 @@ static void on_hello(struct finder *f, unsigned node, const struct op_reply *rep
     n->greeted = true;
     n->ask_ms = now_ms;
     n->why[0] = '\0';
-    /* Up to release 0.4.0, only the status has the cluster id. */
     if (n->leads && is_vouched_for(f, n)) {
         claim(f, node, hello->term, now_ms);
     }
@@ -853,7 +883,9 @@ static void on_status(struct finder *f, unsigned node, const struct op_reply *re
     const struct op_hello_reply said = {.node = status->node,
                                         .leader_id = status->leader_id,
                                         .leader = status->leader,
-                                        .cluster_id = status->cluster_id};
+                                        .cluster_id = status->cluster_id,
+                                        .level = status->level,
+                                        .level_highest = status->level_highest};
     struct finder_node *n = &f->nodes[node];
 
     if (reply->error.status != HF_OK) {
@@ -870,6 +902,26 @@ static void on_status(struct finder *f, unsigned node, const struct op_reply *re
     }
     if (f->leader == (int)node && !PLANTED(client_learns_no_members)) {
         learn(f, status);
+    }
+}
+
+/* The answer to either question of finder_confirm_level. */
+static void on_level(struct finder *f, unsigned node, const struct op_reply *reply,
+                     int64_t now_ms)
+{
+    struct op_request request = {.op = OP_NODE_STATUS};
+    struct finder_node *n = &f->nodes[node];
+    const int status = reply->error.status;
+
+    if (n->ready_id != 0) {
+        n->serves = status != HF_E_NOT_LEADER && status != HF_E_NO_LEADER;
+        n->ready_id = 0;
+        n->level_id = ask(f, n, &request, now_ms);
+    } else if (status == HF_OK) {
+        n->level_id = 0;
+        set_level(n, n->serves, reply->node_status.level, reply->node_status.level_highest);
+    } else {
+        finder_lose(f, node, now_ms, status_name(status));
     }
 }
 
@@ -917,6 +969,8 @@ bool finder_on_message(struct finder *f, unsigned node, uint64_t id,
     } else if (id == n->status_id) {
         op = OP_NODE_STATUS;
         n->status_id = 0;
+    } else if (id == n->ready_id || id == n->level_id) {
+        op = OP_NODE_STATUS;
     } else if (id == n->ping_id) {
         n->ping_id = 0;
         f->doubt = false;
@@ -931,6 +985,8 @@ bool finder_on_message(struct finder *f, unsigned node, uint64_t id,
     }
     if (op == OP_HELLO) {
         on_hello(f, node, &reply, now_ms);
+    } else if (id == n->ready_id || id == n->level_id) {
+        on_level(f, node, &reply, now_ms);
     } else {
         on_status(f, node, &reply, now_ms);
     }

@@ -6,8 +6,8 @@
  * hint where to ask next.
  *
  *   no leader      every known node is asked, side by side, until one says "I lead". It
- *                  answers when it knows who leads; one of release 0.1.0 at once, and is
- *                  asked again every FINDER_PACE_MS.
+ *                  answers when it knows who leads, and is asked at most every
+ *                  FINDER_PACE_MS.
  *   leader         only its link is used.
  *   leader silent  answers are owed and no byte came for FINDER_QUIET_MS: PING; no
  *                  answer for FINDER_PING_MS more: the others are asked as well. One
@@ -20,7 +20,10 @@
  *                  address is then tried every FINDER_RETURN_MS.
  *
  * A term lower than the highest one heard of is no leader: a cut-off old leader does
- * not take the client back. */
+ * not take the client back.
+ *
+ * The finder also sets the level of each link. For a leader, that is the cluster's level. Any
+ * other node may be behind, so its link gets the highest level that its program knows. */
 #ifndef HF_PROTO_FINDER_H
 #define HF_PROTO_FINDER_H
 
@@ -65,6 +68,10 @@ struct finder_node {
     uint64_t status_id;
     uint64_t ping_id;
     uint64_t login_id;
+    uint64_t ready_id; /* These two are the steps of finder_confirm_level. */
+    uint64_t level_id;
+    uint64_t confirmed_id; /* The first of them, when they were last asked. */
+    bool serves;           /* The answer to the first. */
     struct login_exchange *login; /* under way, else NULL */
     int64_t asked_ms; /* when the last of them was asked */
     int64_t ping_ms;
@@ -171,6 +178,12 @@ void finder_step(struct finder *f, const struct finder_want *want, int64_t now_m
 
 /* A request was written to the leader while none was out. */
 void finder_owed(struct finder *f, int64_t now_ms);
+
+/* The level of this node's link is too low for a request, but it may have risen. True: the node
+ * has confirmed it since the id `since_id` was taken. False: it is being asked. */
+bool finder_confirm_level(struct finder *f, unsigned node, uint64_t since_id, int64_t now_ms);
+/* While this is true, no call is written to the node, so that none overtakes another. */
+bool finder_asks_level(const struct finder *f, unsigned node);
 
 /* The leader (if it is `node`) does not lead after all: look for another. */
 void finder_refused(struct finder *f, unsigned node, int64_t now_ms);

@@ -23,6 +23,7 @@ void link_init(struct link *l)
 {
     memset(l, 0, sizeof *l);
     l->fd = -1;
+    l->level = 1;
 }
 
 static int open_socket(struct link *l, const union socket_address *to)
@@ -146,6 +147,12 @@ int link_request(struct link *l, const struct op_request *request)
     }
     begin = frame_begin(&l->out);
     rc = op_encode_request(request, &l->out);
+    if (rc == HF_OK) {
+        const size_t start = begin + FRAME_HEADER_BYTES;
+
+        l->excess = level_find_excess(slice_of(l->out.data + start, l->out.len - start), l->level);
+        rc = l->excess != NULL ? HF_E_UNSUPPORTED : HF_OK;
+    }
     if (rc != HF_OK) {
         frame_cancel(&l->out, begin);
         return rc;

@@ -11,6 +11,7 @@
 #define HF_PROTO_LINK_H
 
 #include "proto/buffer.h"
+#include "proto/client/level_check.h"
 #include "proto/frame.h"
 #include "proto/op.h"
 
@@ -40,6 +41,8 @@ struct link {
     int64_t opened_ms; /* when link_open was called */
     int64_t heard_ms;  /* when bytes last arrived; opened_ms before the first */
     struct link_dial dial;
+    uint32_t level; /* Requests may use this cluster level. It is 1 until the owner knows more. */
+    const struct level_rule *excess; /* Why link_request has last returned HF_E_UNSUPPORTED. */
 };
 
 /* How links are secured. No context: plain text. */
@@ -64,8 +67,8 @@ bool link_has_other_address(const struct link *l);
 /* Accepts a closed one. What was queued or half read is gone. */
 void link_close(struct link *l);
 
-/* Queue a request. HF_E_TOO_LARGE and HF_E_MEMORY_LOW: nothing was queued.
- * HF_E_CLOSED. */
+/* Queue a request. HF_E_TOO_LARGE, HF_E_MEMORY_LOW and HF_E_CLOSED: nothing was queued.
+ * Nor with HF_E_UNSUPPORTED: the request needs more than `level`. */
 int link_request(struct link *l, const struct op_request *request);
 
 /* Bytes queued and not yet taken by the socket. */

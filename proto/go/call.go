@@ -119,8 +119,8 @@ func (c *Client) run(ctx context.Context, call *call) error {
 			return call.fail(ctx.Err())
 		case unanswered && written && !call.request.Repeatable():
 			return call.fail(err)
-		case unanswered || leaderIsGone(err):
-			if !unanswered {
+		case isLost(err) || leaderIsGone(err):
+			if !isLost(err) {
 				c.finder.retire(conn)
 			}
 			if attempts > 0 {

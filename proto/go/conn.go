@@ -25,7 +25,8 @@ type conn struct {
 	clock  clock         // belongs to the reading goroutine
 	sends  admission
 
-	hasTokenFile atomic.Bool // it has logged in with a token from a file, which may hold another by now
+	hasTokenFile atomic.Bool   // it has logged in with a token from a file, which may hold another by now
+	level        atomic.Uint32 // the cluster level that the node has last reported
 
 	mu      sync.Mutex
 	out     []byte
@@ -73,6 +74,9 @@ func newConn(socket net.Conn) *conn {
 
 // start queues a request and returns its id. After an error, nothing was or will be written.
 func (c *conn) start(op wire.Op, fields []byte, l listener) (uint64, error) {
+	if err := c.checkLevel(op, fields); err != nil {
+		return 0, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -98,6 +102,9 @@ func (c *conn) post(request wire.Request) {
 
 // roundTrip waits for the reply to a request. written reports whether the node may have received it.
 func (c *conn) roundTrip(ctx context.Context, op wire.Op, fields []byte) (reply *wire.Reply, written bool, err error) {
+	if err := c.refreshLevelFor(ctx, op, fields); err != nil {
+		return nil, false, err
+	}
 	replies := make(chan *wire.Reply, 1)
 	longPoll := op == wire.OpReceive || op == wire.OpTopicCheck || op == wire.OpJobWait
 	id, err := c.start(op, fields, listener{longPoll: longPoll, receive: func(reply *wire.Reply) bool {

@@ -146,6 +146,7 @@ func (f *finder) adopt(c *conn, status *wire.NodeStatusReply) {
 		go silent.close(errors.New("the leader stopped responding")) // closing TLS can block
 	}
 	f.current = c
+	c.noteLevel(status)
 	f.setMembers(status)
 	f.running.Add(1)
 	go func() {
@@ -245,6 +246,7 @@ func (f *finder) refreshMembers(c *conn) {
 	_, _ = c.start(wire.OpNodeStatus, fields, listener{receive: func(reply *wire.Reply) bool {
 		var status wire.NodeStatusReply
 		if reply != nil && decodeReply(reply, &status) == nil {
+			c.noteLevel(&status)
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.setMembers(&status)

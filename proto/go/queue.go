@@ -43,9 +43,6 @@ func (q *Queue) Ensure(ctx context.Context, options ...QueueOption) error {
 	// Workers call this when they start, which they must be able to do in a full cluster.
 	request := wire.QueueCreateRequest{Queue: q.name, Attributes: attributes(options), Ensure: true, Reserve: true}
 	_, err := q.client.Ops.QueueCreate(ctx, request)
-	if hasStatus(err, wire.StatusQueueExists) { // nodes of release 0.3.0 ignore the field
-		return nil
-	}
 	return err
 }
 
@@ -97,8 +94,7 @@ func (q *Queue) Cancel(ctx context.Context, key string, options ...CancelOption)
 // A CancelReport says what a cancel has done.
 type CancelReport struct {
 	Cancelled int
-	// Left is the number of messages with the key that are still there, and Explanation says why. Nodes of
-	// release 0.5.0 or earlier do not count them, and below cluster level 7 the number can be too low.
+	// Left is the number of messages with the key that are still there, and Explanation says why.
 	Left        int
 	Explanation string
 }
@@ -108,7 +104,7 @@ func (q *Queue) CancelWithReport(ctx context.Context, target Target, options ...
 	c := newCancel(target.key, options)
 	request := wire.ModifyRequest{
 		Queue: q.name, Kind: wire.ModifyCancel, ID: target.id, Key: target.key,
-		IncludeReady: c.IncludeReady, Revoke: c.Revoke, IncludeReturned: c.Revoke,
+		IncludeReady: c.IncludeReady, Revoke: c.Revoke,
 	}
 	var report CancelReport
 	err := modifyPages(func(cursor []byte) (*wire.ModifyReply, error) {

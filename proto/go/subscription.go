@@ -24,15 +24,13 @@ type subscription struct {
 // subscription also reports cancelled jobs, so a worker without room subscribes too, with no credit.
 func (w *worker) keepSubscribed() error {
 	var pause backoff
-	for started, needsCredit := false, false; w.accepting.Err() == nil; {
-		begun, err := w.subscribe(needsCredit)
+	for started := false; w.accepting.Err() == nil; {
+		begun, err := w.subscribe()
 		if begun {
-			started, needsCredit, pause = true, false, backoff{}
+			started, pause = true, backoff{}
 		}
 		switch {
 		case w.accepting.Err() != nil:
-		case !needsCredit && hasStatus(err, wire.StatusInvalidArgument) && asError(err).Element == "credit":
-			needsCredit = true // the node is of release 0.5.0 or earlier, and reports no cancels
 		case err == nil || isLost(err) || leaderIsGone(err):
 			if !begun {
 				sleep(w.accepting, tick)
@@ -48,29 +46,30 @@ func (w *worker) keepSubscribed() error {
 }
 
 // subscribe runs one subscription to its end, and reports whether the leader had accepted it.
-func (w *worker) subscribe(needsCredit bool) (begun bool, err error) {
+func (w *worker) subscribe() (begun bool, err error) {
 	// All free credit is at least what a lost subscription had left, which a repeated delivery needs. That
 	// includes the places of open offers, so the worker waits for those.
 	s := &subscription{ended: make(chan error, 1)}
 	w.setStream(s)
 	defer w.setStream(nil)
-	for w.hasOpenOffers() || w.addCredit(s) == 0 && needsCredit {
+	for w.hasOpenOffers() {
 		select {
 		case <-w.freed:
 		case <-w.accepting.Done():
 			return false, nil
 		}
 	}
+	w.addCredit(s)
 	ctx, cancel := context.WithTimeout(w.accepting, w.client.options.Timeout)
+	defer cancel()
 	conn, err := w.client.finder.leader(ctx)
-	cancel()
 	if err != nil {
 		if leaderIsGone(err) {
 			w.log.Warn("holdfast: cannot receive messages", "error", err)
 		}
 		return false, err
 	}
-	id, err := w.startStream(s, conn)
+	id, err := w.startStream(ctx, s, conn)
 	if err != nil {
 		return false, err
 	}
@@ -94,7 +93,7 @@ func (w *worker) subscribe(needsCredit bool) (begun bool, err error) {
 }
 
 // startStream sends the SUBSCRIBE, and returns its id.
-func (w *worker) startStream(s *subscription, conn *conn) (uint64, error) {
+func (w *worker) startStream(ctx context.Context, s *subscription, conn *conn) (uint64, error) {
 	request := &wire.SubscribeRequest{
 		Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt, ReportCancels: true,
 		Isolate: w.isolateSuspects, MaxRun: uint32(min(wire.LimitBatch, max(usualRun, 1+w.ahead))),
@@ -106,14 +105,19 @@ func (w *worker) startStream(s *subscription, conn *conn) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	w.unconfirmed = true
-	return conn.start(wire.OpSubscribe, fields, listener{longPoll: true, receive: func(reply *wire.Reply) bool {
+	if err := conn.refreshLevelFor(ctx, wire.OpSubscribe, fields); err != nil {
+		w.client.finder.retire(conn)
+		return 0, lostError{err}
+	}
+	id, err := conn.start(wire.OpSubscribe, fields, listener{longPoll: true, receive: func(reply *wire.Reply) bool {
 		more, err := w.receive(s, conn, reply)
 		if !more {
 			s.ended <- err
 		}
 		return more
 	}})
+	w.unconfirmed = w.unconfirmed || err == nil
+	return id, err
 }
 
 // streamEnded learns from the last reply of a subscription.
@@ -135,15 +139,15 @@ func (w *worker) endLostStream(deadline time.Time) {
 	for w.unconfirmed && (time.Now().Before(deadline) || waitsForJobs()) && sleep(w.alive, tick) {
 		ctx, cancel := context.WithTimeout(w.alive, time.Second)
 		conn, err := w.client.finder.leader(ctx)
+		if err == nil {
+			s := &subscription{ended: make(chan error, 1)}
+			if id, err := w.startStream(ctx, s, conn); err == nil {
+				w.unsubscribe(s, conn, id)
+			}
+		}
 		cancel()
 		if isRejection(err) {
 			return
-		} else if err != nil {
-			continue
-		}
-		s := &subscription{ended: make(chan error, 1)}
-		if id, err := w.startStream(s, conn); err == nil {
-			w.unsubscribe(s, conn, id)
 		}
 	}
 }
@@ -191,7 +195,7 @@ func (w *worker) addCredit(s *subscription) int {
 }
 
 // room returns how many more messages the worker can take. Followers take none, so that free slots are filled
-// from other groups; the second bound is for nodes that do not limit runs. w.mu is held.
+// from other groups; the second bound limits how many it holds in all. w.mu is held.
 func (w *worker) room() int {
 	capacity := w.concurrency
 	if w.prefetch {

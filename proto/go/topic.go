@@ -108,15 +108,6 @@ func (t *Topic) Check(ctx context.Context, limit uint32, wait time.Duration) ([]
 // CheckFiltered is like [Topic.Check], but takes only the messages whose tag matches filter, such as "a || b".
 // Use it if several services prepare messages for one topic.
 func (t *Topic) CheckFiltered(ctx context.Context, filter string, limit uint32, wait time.Duration) ([]wire.Message, error) {
-	if filter != "" { // an older node would ignore it
-		status, err := t.client.Ops.NodeStatus(ctx, wire.NodeStatusRequest{})
-		if err != nil {
-			return nil, err
-		}
-		if status.Level < 5 {
-			return nil, errorf(wire.StatusUnsupported, "the filter of a check needs cluster level 5: upgrade all nodes")
-		}
-	}
 	reply, err := t.client.Ops.TopicCheck(ctx, wire.TopicCheckRequest{Topic: t.name, Max: limit, Wait: wait, Filter: filter})
 	if err != nil {
 		return nil, err

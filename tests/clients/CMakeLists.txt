@@ -48,9 +48,9 @@ add_cluster_test(application_nestjs "${application};nestjs" slow)
 
 # The conformance suite, once for each folder in drivers/.
 add_executable(client_driver drivers/c/bundles.c drivers/c/driver.c drivers/c/jobs.c drivers/c/operation.c
-               drivers/c/values.c drivers/c/worker.c)
+               drivers/c/request.c drivers/c/values.c drivers/c/worker.c)
 target_include_directories(client_driver PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(client_driver PRIVATE holdfast_static PkgConfig::JANSSON Threads::Threads)
+target_link_libraries(client_driver PRIVATE proto PkgConfig::JANSSON Threads::Threads)
 add_dependencies(client_driver holdfastd)
 
 file(GLOB drivers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/drivers drivers/*)
@@ -87,7 +87,7 @@ set(cases fields_of_a_send typed_errors transaction tls leader_killed cancelled_
     cancel_reaches_a_handler_without_a_renewal final_job_runs_once_after_all_parts
     outage_beyond_the_lease_runs_a_successful_job_once pipeline_drains_a_full_budget cancelled_receive_takes_no_message
     send_that_meets_an_outage_charges_no_failure copy_of_a_stop_signal_is_the_same_stop
-    stop_charges_no_failure_whatever_the_handlers_do)
+    stop_charges_no_failure_whatever_the_handlers_do every_field_waits_for_its_level)
 add_cluster_test(clients_asyncio_short "${CMAKE_CURRENT_SOURCE_DIR}/run;asyncio;${cases}")
 
 set(run_c ${CMAKE_CURRENT_SOURCE_DIR}/run c)

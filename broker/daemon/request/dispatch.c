@@ -316,6 +316,8 @@ static int hello(struct dispatch *d, struct dispatch_session *s,
         snprintf(server, sizeof server, "holdfastd %s", d->config.version);
         raftlog_status(d->log, &status);
         reply.hello.cluster_id = status.cluster_id;
+        reply.hello.level = status.level;
+        reply.hello.level_highest = status.level_highest;
         reply.hello.version = PROTOCOL_VERSION;
         reply.hello.server = slice_text(server);
         reply.hello.node = d->config.node;

@@ -544,7 +544,7 @@ type QueueListRequest struct {
 	After string
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
-	// ID: only the queue that holds this message; nodes before release 0.3.0 ignore it.
+	// ID: only the queue that holds this message.
 	ID *ID
 }
 
@@ -929,7 +929,7 @@ type SendEntry struct {
 	// KiB more if max_message_bytes is 4 MiB. Ignored for recurring messages.
 	CountedBytes uint32
 	// Partition: for gateways: its partition in a receive with partitioned; absent = 0. Ignored for recurring
-	// messages, and by topics below cluster level 6.
+	// messages.
 	Partition uint32
 	// Bundle: the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX.
 	Bundle string
@@ -1302,19 +1302,15 @@ type SettleEntry struct {
 	// Delay: extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message
 	// is ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds.
 	Delay *time.Duration
-	// Reason: why the message failed; a longer string loses its middle. Only for fail, reject and park, and from
-	// cluster level 5 on for release.
+	// Reason: why the message failed; a longer string loses its middle. Only for release, fail, reject and park.
 	Reason string
 	// Rank: the message's new rank or priority. Only for release and park.
 	Rank *int64
-	// Result: the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below
-	// cluster level 7.
+	// Result: the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack.
 	Result []byte
 	// Progress: a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend.
-	// Ignored below cluster level 7.
 	Progress string
-	// Means: the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored
-	// below cluster level 8.
+	// Means: the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack.
 	Means AckMeaning
 	// LastError: the job's error; a longer string loses its middle. Only for ack, and ignored without means.
 	LastError string
@@ -1521,10 +1517,9 @@ type PeekRequest struct {
 	From time.Time
 	// To: scheduled messages only: due before this time, in Unix ms; must be later than from.
 	To time.Time
-	// Retry: scheduled messages only: list only those that wait for a retry; needs cluster level 5.
+	// Retry: scheduled messages only: list only those that wait for a retry.
 	Retry bool
-	// Group: only the messages of this group. A page can then be empty although it has a cursor. Nodes before
-	// release 0.9.0 ignore it.
+	// Group: only the messages of this group. A page can then be empty although it has a cursor.
 	Group string
 }
 
@@ -1648,8 +1643,7 @@ type ModifyRequest struct {
 	Priority uint32
 	// IncludeReady: cancel only: also parked messages, and ready ones that were never delivered.
 	IncludeReady bool
-	// Revoke: cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies
-	// include_returned.
+	// Revoke: cancel only: also leased messages; their receipts become stale. It implies include_returned.
 	Revoke bool
 	// IfVersion: fail with VersionMismatch unless the message has this version.
 	IfVersion uint64
@@ -1662,8 +1656,7 @@ type ModifyRequest struct {
 	// IncludeReturned: cancel only: also messages that are ready again after a delivery.
 	IncludeReturned bool
 	// Attempt: cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five
-	// minutes after a success, a repeat with the same value changes nothing and gets the same response. Ignored
-	// below cluster level 6.
+	// minutes after a success, a repeat with the same value changes nothing and gets the same response.
 	Attempt []byte
 }
 
@@ -2263,9 +2256,9 @@ type SubscribeRequest struct {
 	Watch []byte
 	// PushVersion: as in RECEIVE. A stale version ends the subscription.
 	PushVersion uint64
-	// Isolate: as in RECEIVE; ignored below cluster level 5.
+	// Isolate: as in RECEIVE.
 	Isolate bool
-	// MaxRun: as in RECEIVE; ignored below cluster level 5.
+	// MaxRun: as in RECEIVE.
 	MaxRun uint32
 	// ReportCancels: report in cancelled when a message that is leased under this subscription's consumer name is
 	// cancelled.
@@ -3245,8 +3238,8 @@ type RecurSetRequest struct {
 	Queue string
 	// Key: name of the rule within the queue.
 	Key string
-	// Template: the message to send, without delay and dedup_id. From cluster level 2 on, its deliver_at is the
-	// earliest firing and the origin of every.
+	// Template: the message to send, without delay and dedup_id. Its deliver_at is the earliest firing and the
+	// origin of every.
 	Template *SendEntry
 	// Every: ms between firings; give this or cron.
 	Every time.Duration
@@ -3380,7 +3373,7 @@ type RecurListRequest struct {
 	After string
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
-	// Key: only the rule with this key. Nodes before release 0.9.0 ignore it.
+	// Key: only the rule with this key.
 	Key string
 }
 
@@ -3913,8 +3906,7 @@ type GrantSetRequest struct {
 	User string
 	// Scope: a name, a prefix followed by *, or * for all.
 	Scope string
-	// Rights: sum of the permissions; 0 removes the grant. schedule and backup need cluster level 5, and view level
-	// 9.
+	// Rights: sum of the permissions; 0 removes the grant.
 	Rights uint32
 }
 
@@ -4456,13 +4448,13 @@ type TopicPrepareRequest struct {
 	Epoch uint32
 	// Sequence: with session: number of this request, as for SEND.
 	Sequence uint64
-	// Checker: for gateways: who is to answer its checks. Ignored below cluster level 6.
+	// Checker: for gateways: who is to answer its checks.
 	Checker string
 	// History: for gateways: begin the topic's history, as TOPIC_HISTORY does.
 	History bool
-	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
+	// Reserve: for workers: use the reserve of a full cluster or budget.
 	Reserve bool
-	// Overfill: for workers: exceed max_messages and max_bytes of a full subscriber. Ignored below cluster level 8.
+	// Overfill: for workers: exceed max_messages and max_bytes of a full subscriber.
 	Overfill bool
 }
 
@@ -4584,8 +4576,7 @@ type TopicCheckRequest struct {
 	Wait time.Duration
 	// Filter: tag filter: take only the prepared messages that match; absent = every message.
 	Filter string
-	// Checker: for gateways: take only the messages that were prepared with this checker. Ignored below cluster
-	// level 6.
+	// Checker: for gateways: take only the messages that were prepared with this checker.
 	Checker string
 	// Unassigned: with checker: also take those that have none.
 	Unassigned bool
@@ -4939,7 +4930,7 @@ type FailedListRequest struct {
 	Cursor []byte
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
-	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	// Partial: with last_error: also those whose error contains it.
 	Partial bool
 	// Tag: only those with this tag.
 	Tag string
@@ -5059,7 +5050,7 @@ type FailedRetryRequest struct {
 	All bool
 	// Cursor: from the previous response; not together with entries.
 	Cursor []byte
-	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	// Partial: with last_error: also those whose error contains it.
 	Partial bool
 	// Tag: only those with this tag.
 	Tag string
@@ -5155,7 +5146,7 @@ type FailedDeleteRequest struct {
 	All bool
 	// Cursor: from the previous response; not together with entries.
 	Cursor []byte
-	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	// Partial: with last_error: also those whose error contains it.
 	Partial bool
 	// Tag: only those with this tag.
 	Tag string
@@ -5385,7 +5376,7 @@ type RetryingListRequest struct {
 	Cursor []byte
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
-	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	// Partial: with last_error: also those whose error contains it.
 	Partial bool
 	// Tag: only those with this tag.
 	Tag string
@@ -6025,13 +6016,12 @@ type BundleOpenRequest struct {
 	// Bundle: name of the bundle.
 	Bundle string
 	// OnDead: 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every
-	// part must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs
-	// cluster level 8. Default: 1.
+	// part must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. Default: 1.
 	OnDead BundleOnDead
 	// CloseWithin: the bundle is abandoned unless it is closed within this many ms; default one day. Default:
 	// 86400000.
 	CloseWithin time.Duration
-	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
+	// Reserve: for workers: use the reserve of a full cluster or budget.
 	Reserve bool
 }
 
@@ -6084,7 +6074,7 @@ type BundleCloseRequest struct {
 	// FinalJob: the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have delay,
 	// deliver_at, dedup_id or bundle. Absent = the bundle only finishes.
 	FinalJob *SendEntry
-	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
+	// Reserve: for workers: use the reserve of a full cluster or budget.
 	Reserve bool
 }
 
@@ -6206,7 +6196,7 @@ type BundleListRequest struct {
 	After string
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
-	// Stuck: list only the bundles that are stuck. It finds none below cluster level 8.
+	// Stuck: list only the bundles that are stuck.
 	Stuck bool
 }
 
@@ -6321,6 +6311,10 @@ type HelloReply struct {
 	Auth string
 	// ClusterID: as in NODE_STATUS.
 	ClusterID uint64
+	// Level: as in NODE_STATUS; absent if the node is of release 0.9.0.
+	Level uint32
+	// LevelHighest: as in NODE_STATUS; absent if the node is of release 0.9.0.
+	LevelHighest uint32
 }
 
 func (r *HelloReply) encode(e *encoder) {
@@ -6361,6 +6355,14 @@ func (r *HelloReply) encode(e *encoder) {
 		e.field(&m, 211)
 		e.uint(r.ClusterID)
 	}
+	if r.Level != 0 {
+		e.field(&m, 220)
+		e.uint(uint64(r.Level))
+	}
+	if r.LevelHighest != 0 {
+		e.field(&m, 221)
+		e.uint(uint64(r.LevelHighest))
+	}
 	e.endRecord(m)
 }
 
@@ -6385,6 +6387,10 @@ func (r *HelloReply) decode(d *decoder) {
 			r.Auth = d.text()
 		case 211:
 			r.ClusterID = d.uint()
+		case 220:
+			r.Level = uint32(d.uint())
+		case 221:
+			r.LevelHighest = uint32(d.uint())
 		default:
 			d.skip()
 		}
@@ -6403,15 +6409,14 @@ type Member struct {
 	ClientAddress string
 	// Match: last log index that the member is known to have; only the leader reports it.
 	Match uint64
-	// Reachable: the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0
-	// only the leader reports it.
+	// Reachable: the member is up, and neither stuck nor catching up, as far as this node knows.
 	Reachable bool
 	// Condition: of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync,
 	// 7 applying, 8 a checkpoint, 9 replication.
 	Condition Condition
-	// Security: of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires
-	// TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a
-	// restart would leave it with a certificate that cannot be used.
+	// Security: of a running member, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires
+	// client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it
+	// with a certificate that cannot be used.
 	Security uint32
 }
 
@@ -7309,7 +7314,7 @@ type QueueInfo struct {
 	AckedBytes uint64
 	// Labels: strings that users keep with the queue.
 	Labels map[string]any
-	// CreatedAt: Unix ms when it was created; 0 or absent if that was before cluster level 2.
+	// CreatedAt: Unix ms when it was created; 0 or absent = unknown.
 	CreatedAt time.Time
 	// ChangedAt: Unix ms when it was created or last changed; 0 or absent = unknown.
 	ChangedAt time.Time
@@ -8318,7 +8323,7 @@ type Message struct {
 	// Notice: of a published message: how MNS consumers get it. format is XML, JSON or SIMPLIFIED; the first two,
 	// and any that is pushed, come with the topic and the subscription's name.
 	Notice map[string]any
-	// RedrivenAt: Unix ms of its last redrive; 0 = never, or before cluster level 4.
+	// RedrivenAt: Unix ms of its last redrive; 0 = never, or unknown.
 	RedrivenAt time.Time
 	// Suspect: only in a receive with isolate: 1 if its last lease expired, 2 if that happened at least twice in a
 	// row.

@@ -180,7 +180,7 @@ export interface QueueListInput {
   after?: string;
   /** maximum number of results */
   limit?: number | bigint;
-  /** only the queue that holds this message; nodes before release 0.3.0 ignore it */
+  /** only the queue that holds this message */
   id?: string;
 }
 
@@ -297,10 +297,7 @@ export interface SendEntryInput {
    * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
    */
   countedBytes?: number | bigint;
-  /**
-   * for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and
-   * by topics below cluster level 6
-   */
+  /** for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages */
   partition?: number | bigint;
   /** the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX */
   bundle?: string;
@@ -404,27 +401,15 @@ export interface SettleEntryInput {
    * ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds
    */
   delay?: Duration;
-  /**
-   * why the message failed; a longer string loses its middle. Only for fail, reject and park, and from cluster
-   * level 5 on for release
-   */
+  /** why the message failed; a longer string loses its middle. Only for release, fail, reject and park */
   reason?: string;
   /** the message's new rank or priority. Only for release and park */
   rank?: number | bigint;
-  /**
-   * the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below cluster
-   * level 7
-   */
+  /** the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack */
   result?: Uint8Array;
-  /**
-   * a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored
-   * below cluster level 7
-   */
+  /** a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend */
   progress?: string;
-  /**
-   * the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored below
-   * cluster level 8 (see `AckMeaning`)
-   */
+  /** the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack (see `AckMeaning`) */
   means?: number | bigint;
   /** the job's error; a longer string loses its middle. Only for ack, and ignored without `means` */
   lastError?: string;
@@ -482,12 +467,9 @@ export interface PeekInput {
   from?: Date;
   /** scheduled messages only: due before this time, in Unix ms; must be later than `from` */
   to?: Date;
-  /** scheduled messages only: list only those that wait for a retry; needs cluster level 5 */
+  /** scheduled messages only: list only those that wait for a retry */
   retry?: boolean;
-  /**
-   * only the messages of this group. A page can then be empty although it has a `cursor`. Nodes before release
-   * 0.9.0 ignore it
-   */
+  /** only the messages of this group. A page can then be empty although it has a `cursor` */
   group?: string;
 }
 
@@ -517,10 +499,7 @@ export interface ModifyInput {
   priority?: number | bigint;
   /** cancel only: also parked messages, and ready ones that were never delivered */
   includeReady?: boolean;
-  /**
-   * cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies
-   * `include_returned`
-   */
+  /** cancel only: also leased messages; their receipts become stale. It implies `include_returned` */
   revoke?: boolean;
   /** fail with VersionMismatch unless the message has this version */
   ifVersion?: number | bigint;
@@ -534,8 +513,7 @@ export interface ModifyInput {
   includeReturned?: boolean;
   /**
    * cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes
-   * after a success, a repeat with the same value changes nothing and gets the same response. Ignored below
-   * cluster level 6
+   * after a success, a repeat with the same value changes nothing and gets the same response
    */
   attempt?: Uint8Array;
 }
@@ -856,8 +834,8 @@ export interface RecurSetInput {
   /** name of the rule within the queue */
   key: string;
   /**
-   * the message to send, without `delay` and `dedup_id`. From cluster level 2 on, its `deliver_at` is the earliest
-   * firing and the origin of `every`
+   * the message to send, without `delay` and `dedup_id`. Its `deliver_at` is the earliest firing and the origin of
+   * `every`
    */
   template: SendEntryInput;
   /** ms between firings; give this or `cron` */
@@ -892,7 +870,7 @@ export interface RecurListInput {
   after?: string;
   /** maximum number of results */
   limit?: number | bigint;
-  /** only the rule with this key. Nodes before release 0.9.0 ignore it */
+  /** only the rule with this key */
   key?: string;
 }
 
@@ -1013,7 +991,7 @@ export interface GrantSetInput {
   user: string;
   /** a name, a prefix followed by `*`, or `*` for all */
   scope: string;
-  /** sum of the permissions; 0 removes the grant. `schedule` and `backup` need cluster level 5, and `view` level 9 */
+  /** sum of the permissions; 0 removes the grant */
   rights: number | bigint;
 }
 
@@ -1149,13 +1127,13 @@ export interface TopicPrepareInput {
   epoch?: number | bigint;
   /** with `session`: number of this request, as for SEND */
   sequence?: number | bigint;
-  /** for gateways: who is to answer its checks. Ignored below cluster level 6 */
+  /** for gateways: who is to answer its checks */
   checker?: string;
   /** for gateways: begin the topic's history, as TOPIC_HISTORY does */
   history?: boolean;
-  /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
+  /** for workers: use the reserve of a full cluster or budget */
   reserve?: boolean;
-  /** for workers: exceed `max_messages` and `max_bytes` of a full subscriber. Ignored below cluster level 8 */
+  /** for workers: exceed `max_messages` and `max_bytes` of a full subscriber */
   overfill?: boolean;
 }
 
@@ -1177,7 +1155,7 @@ export interface TopicCheckInput {
   wait?: Duration;
   /** tag filter: take only the prepared messages that match; absent = every message */
   filter?: string;
-  /** for gateways: take only the messages that were prepared with this `checker`. Ignored below cluster level 6 */
+  /** for gateways: take only the messages that were prepared with this `checker` */
   checker?: string;
   /** with `checker`: also take those that have none */
   unassigned?: boolean;
@@ -1267,7 +1245,7 @@ export interface FailedListInput {
   cursor?: Uint8Array;
   /** maximum number of results */
   limit?: number | bigint;
-  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  /** with `last_error`: also those whose error contains it */
   partial?: boolean;
   /** only those with this tag */
   tag?: string;
@@ -1295,7 +1273,7 @@ export interface FailedRetryInput {
   all?: boolean;
   /** from the previous response; not together with `entries` */
   cursor?: Uint8Array;
-  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  /** with `last_error`: also those whose error contains it */
   partial?: boolean;
   /** only those with this tag */
   tag?: string;
@@ -1318,7 +1296,7 @@ export interface FailedDeleteInput {
   all?: boolean;
   /** from the previous response; not together with `entries` */
   cursor?: Uint8Array;
-  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  /** with `last_error`: also those whose error contains it */
   partial?: boolean;
   /** only those with this tag */
   tag?: string;
@@ -1370,7 +1348,7 @@ export interface RetryingListInput {
   cursor?: Uint8Array;
   /** maximum number of results */
   limit?: number | bigint;
-  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  /** with `last_error`: also those whose error contains it */
   partial?: boolean;
   /** only those with this tag */
   tag?: string;
@@ -1516,13 +1494,12 @@ export interface BundleOpenInput {
   bundle: string;
   /**
    * 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part must
-   * succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs cluster level
-   * 8 (see `BundleOnDead`)
+   * succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1 (see `BundleOnDead`)
    */
   onDead?: number | bigint;
   /** the bundle is abandoned unless it is closed within this many ms; default one day */
   closeWithin?: Duration;
-  /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
+  /** for workers: use the reserve of a full cluster or budget */
   reserve?: boolean;
 }
 
@@ -1536,7 +1513,7 @@ export interface BundleCloseInput {
    * `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes
    */
   finalJob?: SendEntryInput;
-  /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
+  /** for workers: use the reserve of a full cluster or budget */
   reserve?: boolean;
 }
 
@@ -1565,7 +1542,7 @@ export interface BundleListInput {
   after?: string;
   /** maximum number of results */
   limit?: number | bigint;
-  /** list only the bundles that are `stuck`. It finds none below cluster level 8 */
+  /** list only the bundles that are `stuck` */
   stuck?: boolean;
 }
 
@@ -1619,10 +1596,7 @@ export interface Member {
   clientAddress: string;
   /** last log index that the member is known to have; only the leader reports it */
   match: number;
-  /**
-   * the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only the
-   * leader reports it
-   */
+  /** the member is up, and neither stuck nor catching up, as far as this node knows */
   reachable: boolean;
   /**
    * of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7
@@ -1630,9 +1604,9 @@ export interface Member {
    */
   condition: number;
   /**
-   * of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it
-   * requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would
-   * leave it with a certificate that cannot be used
+   * of a running member, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client
+   * certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a
+   * certificate that cannot be used
    */
   security: number;
 }
@@ -1868,7 +1842,7 @@ export interface QueueInfo {
   ackedBytes: number;
   /** strings that users keep with the queue */
   labels: Attributes;
-  /** Unix ms when it was created; 0 or absent if that was before cluster level 2 */
+  /** Unix ms when it was created; 0 or absent = unknown */
   createdAt?: Date;
   /** Unix ms when it was created or last changed; 0 or absent = unknown */
   changedAt?: Date;
@@ -2120,7 +2094,7 @@ export interface Message {
    * that is pushed, come with the `topic` and the subscription's `name`
    */
   notice: Attributes;
-  /** Unix ms of its last redrive; 0 = never, or before cluster level 4 */
+  /** Unix ms of its last redrive; 0 = never, or unknown */
   redrivenAt?: Date;
   /**
    * only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row (see
@@ -2539,10 +2513,7 @@ export interface SendEntry {
    * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
    */
   countedBytes: number;
-  /**
-   * for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and
-   * by topics below cluster level 6
-   */
+  /** for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages */
   partition: number;
   /** the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX */
   bundle: string;
@@ -3321,7 +3292,7 @@ export interface Ops {
   /**
    * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and
    * `where`. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a
-   * filter. Below cluster level 7, it has at most 256 in all.
+   * filter.
    */
   topicSubscribe(request: TopicSubscribeInput): Promise<ExistedReply>;
   /** Unsubscribe a queue from a topic. Fails with NotFound if there is no such subscription. */
@@ -3511,18 +3482,17 @@ export interface Ops {
   explain(request: ExplainInput): Promise<ExplainReply>;
   /**
    * List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in
-   * its dead-letter queue that came from it. Errors are grouped by the line that names the exception; from cluster
-   * level 7 on, without the numbers, ids and addresses in it. One request visits at most 16384 messages, so a page
-   * may be empty although it has a `cursor`. A message that moves between two requests may appear twice or not at
-   * all.
+   * its dead-letter queue that came from it. Errors are grouped by the line that names the exception, without the
+   * numbers, ids and addresses in it. One request visits at most 16384 messages, so a page may be empty although
+   * it has a `cursor`. A message that moves between two requests may appear twice or not at all.
    */
   failedList(request: FailedListInput): Promise<FailedListReply>;
   /**
    * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
    * Select them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key` and `group` select by
-   * themselves, or narrow any of these but `entries`. They need cluster level 10, and a leader of an older release
-   * ignores them. A message stays where it is if a consumer holds it, if the queue rejects it, or if another
-   * message holds its dedup id under `until_done`. While the response has a `cursor`, repeat the request with it.
+   * themselves, or narrow any of these but `entries`. A message stays where it is if a consumer holds it, if the
+   * queue rejects it, or if another message holds its dedup id under `until_done`. While the response has a
+   * `cursor`, repeat the request with it.
    */
   failedRetry(request: FailedRetryInput): Promise<FailedReply>;
   /**
@@ -3626,8 +3596,7 @@ export interface Ops {
   bundleClose(request: BundleCloseInput): Promise<BundleReply>;
   /**
    * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts are
-   * cancelled in steps after the response; below cluster level 8, dead parts stay where they are. Fails with
-   * BundleEnded if the bundle has finished.
+   * cancelled in steps after the response. Fails with BundleEnded if the bundle has finished.
    */
   bundleCancel(request: BundleCancelInput): Promise<BundleReply>;
   /** Get the state and the counts of a bundle. The response also names the first of the parts that have not ended. */

@@ -1076,6 +1076,8 @@ const helloReplyRecord = {
   frameBytesMax: { number: 67, type: "uint" },
   auth: { number: 167, type: "text" },
   clusterId: { number: 211, type: "uint" },
+  level: { number: 220, type: "uint" },
+  levelHighest: { number: 221, type: "uint" },
   [BLANK]: () => ({
     version: 0,
     server: "",
@@ -1086,6 +1088,8 @@ const helloReplyRecord = {
     frameBytesMax: 0,
     auth: "",
     clusterId: 0,
+    level: 0,
+    levelHighest: 0,
   }),
 };
 

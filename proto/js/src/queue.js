@@ -2,7 +2,6 @@
 
 const { randomBytes } = require("#platform").crypto;
 const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.js");
-const { QueueExists } = require("../generated/errors.js");
 const { durationAttributes, Op } = require("../generated/spec.js");
 const { Bundle, toBundleStatus } = require("./bundle.js");
 const { HoldfastError } = require("./error.js");
@@ -64,16 +63,9 @@ class Queue {
 
   /** @type {api.Queue<T>["ensure"]} */
   async ensure(attributes = {}) {
-    try {
-      // Workers call this when they start, which they must be able to do in a full cluster.
-      const fields = { attributes: queueAttributes(attributes), ensure: true, reserve: true };
-      return !(await this.#call(Op.QUEUE_CREATE, fields)).existed;
-    } catch (error) {
-      if (error instanceof QueueExists) {
-        return false; // A node of release 0.3.0 ignores `ensure`.
-      }
-      throw error;
-    }
+    // Workers call this when they start, which they must be able to do in a full cluster.
+    const fields = { attributes: queueAttributes(attributes), ensure: true, reserve: true };
+    return !(await this.#call(Op.QUEUE_CREATE, fields)).existed;
   }
 
   /** @type {api.Queue<T>["set"]} */
@@ -136,8 +128,7 @@ class Queue {
 
   /** @type {api.Queue<T>["cancelWithReport"]} */
   async cancelWithReport(target) {
-    const whole = target?.revoke ? { ...target, includeReturned: true } : target;
-    const { count, ...rest } = await modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.CANCEL, whole);
+    const { count, ...rest } = await modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.CANCEL, target);
     return { cancelled: count, ...rest };
   }
 

@@ -78,9 +78,6 @@ class Topic {
 
   /** @type {api.Topic<T>["check"]} */
   async check({ signal, ...options } = {}) {
-    if (options.filter) {
-      await this.#engine.requireLevel(5, "the filter of a check", signal);
-    }
     return (await this.#call(Op.TOPIC_CHECK, options, signal)).messages;
   }
 

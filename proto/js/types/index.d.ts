@@ -112,7 +112,7 @@ export interface CancelOptions {
 
 export interface CancelReport {
   cancelled: number;
-  /** How many messages with the key are still there. Below cluster level 7, the number can be too low. */
+  /** How many messages with the key are still there. */
   left: number;
   /** Why they were left. */
   explanation: string;

@@ -15,7 +15,7 @@ from ._reserve import current_allowance
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import DURATION_ATTRIBUTES, Field, Op
 from ._values import Duration, Fields, id_bytes, milliseconds, pack, unix_ms
-from .errors import InFlight, InvalidArgument, MessageNotFound, QueueExists, UnknownOutcome
+from .errors import InFlight, InvalidArgument, MessageNotFound, UnknownOutcome
 from .records import (
     ModifyKind,
     QueueAttributes,
@@ -98,10 +98,7 @@ def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     """Create the queue with these attributes if it is missing. Otherwise change nothing, and return False."""
     # Workers call this when they start, which they must be able to do in a full cluster.
     fields = {**_with_attributes(self, attributes), Field.ENSURE: True, Field.RESERVE: True}
-    try:
-        return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
-    except QueueExists:  # a node of release 0.3.0 ignores `ensure`
-        return False
+    return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
 
 
 def set(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[None]:
@@ -132,7 +129,7 @@ class CancelReport:
 
     cancelled: int
     left: int
-    """How many messages with the key are still there. Below cluster level 7, the number can be too low."""
+    """How many messages with the key are still there."""
     explanation: str
     """Why they were left."""
 
@@ -185,7 +182,7 @@ def cancel_with_report(
     """Like `cancel`, but also tell how many messages with the key were left, and why."""
     fields: Fields = {Field.QUEUE: self.name, Field.KIND: ModifyKind.CANCEL, Field.INCLUDE_READY: include_ready}
     if revoke:
-        fields |= {Field.REVOKE: True, Field.INCLUDE_RETURNED: True}
+        fields[Field.REVOKE] = True
     return CancelReport(*(yield from _modify_pages(Op.MODIFY, fields | target(key, id))))
 
 

@@ -12,7 +12,6 @@ from ._plan import Plan
 from ._reserve import handlers_room
 from ._spec import Field, Op
 from ._values import Duration, Fields, id_bytes, milliseconds
-from .errors import Unsupported
 from .records import Decision, ModifyKind, PublishResult
 
 
@@ -87,7 +86,5 @@ def check(self: Named, *, max: int = 1, wait: Duration = 0, filter: str | None =
     `filter`, you get only the messages that match it.
     """
     fields = {Field.TOPIC: self.name, Field.MAX: max, Field.WAIT: milliseconds(wait, "wait")}
-    if filter and (yield Request(Op.NODE_STATUS, {})).fields.get(Field.LEVEL, 0) < 5:  # an older node would ignore it
-        raise Unsupported("the filter of a check needs cluster level 5: upgrade all nodes")
     reply = yield Request(Op.TOPIC_CHECK, fields if filter is None else {**fields, Field.FILTER: filter})
     return [BaseMessage(self._runner, fields) for fields in reply.fields.get(Field.MESSAGES, ())]

@@ -457,8 +457,7 @@ class SendEntry:
     size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if
     `max_message_bytes` is 4 MiB. Ignored for recurring messages"""
     partition: int | None = None
-    """for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and by
-    topics below cluster level 6"""
+    """for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages"""
     bundle: str | None = None
     """the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX"""
     bundle_queue: str | None = None
@@ -529,19 +528,15 @@ class SettleEntry:
     """extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message is ready
     again; absent = at once for release, by the retry policy for fail. Rejected with other kinds"""
     reason: str | None = None
-    """why the message failed; a longer string loses its middle. Only for fail, reject and park, and from cluster level
-    5 on for release"""
+    """why the message failed; a longer string loses its middle. Only for release, fail, reject and park"""
     rank: int | None = None
     """the message's new rank or priority. Only for release and park"""
     result: bytes | None = None
-    """the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below cluster
-    level 7"""
+    """the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack"""
     progress: str | None = None
-    """a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below
-    cluster level 7"""
+    """a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend"""
     means: AckMeaning | None = None
-    """the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored below
-    cluster level 8"""
+    """the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack"""
     last_error: str | None = None
     """the job's error; a longer string loses its middle. Only for ack, and ignored without `means`"""
 
@@ -726,6 +721,10 @@ class HelloReply:
     required"""
     cluster_id: int
     """as in NODE_STATUS"""
+    level: int
+    """as in NODE_STATUS; absent if the node is of release 0.9.0"""
+    level_highest: int
+    """as in NODE_STATUS; absent if the node is of release 0.9.0"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -739,6 +738,8 @@ class HelloReply:
             frame_bytes_max=fields.get(67, 0),
             auth=fields.get(167, ""),
             cluster_id=fields.get(211, 0),
+            level=fields.get(220, 0),
+            level_highest=fields.get(221, 0),
         )
 
 
@@ -755,15 +756,14 @@ class Member:
     match: int
     """last log index that the member is known to have; only the leader reports it"""
     reachable: bool
-    """the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only the leader
-    reports it"""
+    """the member is up, and neither stuck nor catching up, as far as this node knows"""
     condition: Condition
     """of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7 applying, 8
     a checkpoint, 9 replication"""
     security: int
-    """of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it
-    requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave
-    it with a certificate that cannot be used"""
+    """of a running member, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client
+    certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a
+    certificate that cannot be used"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1139,7 +1139,7 @@ class QueueInfo:
     labels: dict[str, Any]
     """strings that users keep with the queue"""
     created_at: datetime | None
-    """Unix ms when it was created; 0 or absent if that was before cluster level 2"""
+    """Unix ms when it was created; 0 or absent = unknown"""
     changed_at: datetime | None
     """Unix ms when it was created or last changed; 0 or absent = unknown"""
     first_deletion: datetime | None
@@ -1557,7 +1557,7 @@ class Message:
     """of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two, and any
     that is pushed, come with the `topic` and the subscription's `name`"""
     redriven_at: datetime | None
-    """Unix ms of its last redrive; 0 = never, or before cluster level 4"""
+    """Unix ms of its last redrive; 0 = never, or unknown"""
     suspect: Suspicion
     """only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row"""
     bundle: str

@@ -57,7 +57,7 @@ const struct record *record_of_error(void)
 """
 
 
-def flags(member: Member) -> str:
+def flags(member: Member, is_logged: bool) -> str:
     chosen = {
         "FIELD_REQUIRED": member.required,
         "FIELD_ALWAYS": member.always,
@@ -72,18 +72,18 @@ def flags(member: Member) -> str:
         "FIELD_IN_JSON": member.json == "always",
         "FIELD_NOT_JSON": member.json == "never",
         "FIELD_TIME": member.field.unit == "time",
-        f"FIELD_FROM_LEVEL({member.level})": member.level > 1,
+        f"FIELD_FROM_LEVEL({member.level})": member.level > 1 and is_logged and not member.not_logged,
     }
     return " | ".join(name for name, is_set in chosen.items() if is_set)
 
 
-def row(record: Record, member: Member) -> str:
+def row(record: Record, member: Member, is_logged: bool) -> str:
     low, high = member.range or FULL_RANGES.get(kind(member), ("0", "0"))
     more = flag(member) or count(member)
     values = {
         "number": f"FIELD_{member.name.upper()}",
         "kind": f"KIND_{kind(member)}",
-        "flags": flags(member),
+        "flags": flags(member, is_logged),
         "offset": f"offsetof(struct op_{record.name}, {member.c_member})",
         "offset_more": more and f"offsetof(struct op_{record.name}, {more})",
         "low": low,
@@ -134,6 +134,7 @@ def table(name: str, rows: list[tuple[str, Record | None, str]]) -> str:
 
 def emit(spec: Spec) -> list[Output]:
     nested = {m.record.name for record in spec.records for m in record.own if m.record} | {spec.error.name}
+    logged = {record.name for op in spec.operations if op.log and op.request for record in op.request.walk()}
     enums = {m.enum.name: m.enum for record in spec.records for m in record.members if m.enum}
     parts = [
         "".join(f'_Static_assert(sizeof(enum {e.name}) == 4, "decoded as KIND_U32");\n' for e in spec.enums),
@@ -141,7 +142,7 @@ def emit(spec: Spec) -> list[Output]:
         RECORD_MACRO,
     ]
     for record in spec.records:
-        rows = "".join(row(record, member) for member in record.members)
+        rows = "".join(row(record, member, record.name in logged) for member in record.members)
         parts.append(f"static const struct field op_{record.name}_fields[] = {{\n{rows}}};\n")
         parts.append(presence(record))
         if record.name in nested:

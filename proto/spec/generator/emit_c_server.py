@@ -52,7 +52,8 @@ def audit_rows(op: Operation) -> list[str]:
 
 def emit(spec: Spec) -> list[Output]:
     logged = [(op, op.log) for op in spec.operations if op.log]
-    level = max(member.level for record in spec.records for member in record.members)
+    levels = [member.level for record in spec.records for member in record.members]
+    level = max(levels + [op.level for op in spec.operations])
     commands = [
         macro("COMMAND_MAP(X)", (command_row(op, log) for op, log in logged)),
         f"/* The highest level that any operation or field needs. */\n#define COMMAND_LEVEL_NEEDED {level}u\n",

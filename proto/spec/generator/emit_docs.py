@@ -1,8 +1,11 @@
 """Emits the reference sections of docs/protocol.md."""
 
+import re
 import textwrap
 from collections.abc import Iterable
+from pathlib import Path
 
+from .entry import SpecError
 from .model import Condition, Member, Operation, Permission, Record, Spec
 from .output import Output
 
@@ -83,12 +86,27 @@ def condition_text(test: Condition) -> str:
 def facts(op: Operation) -> str:
     conditions = ", or if ".join(" and ".join(map(condition_text, tests)) for tests in op.repeatable)
     repeatable = f"if {conditions}" if conditions else "yes" if op.repeatable else "no"
-    text = f"Permission: {permission_text(op.permission)}. Safe to repeat: {repeatable}."
-    return text + (f" Needs cluster level {op.log.level}." if op.log and op.log.level > 1 else "")
+    return f"Permission: {permission_text(op.permission)}. Safe to repeat: {repeatable}."
 
 
-def operation_blocks(op: Operation, shown: set[str]) -> list[str]:
-    blocks = [f"### {op.name} ({op.number})", paragraph(op.doc), paragraph(facts(op))]
+def served_level(root: Path) -> int:
+    header = root / "raftlog/level.h"
+    found = re.search(r"#define LEVEL_SERVED +(\d+)", header.read_text(encoding="utf-8"))
+    if not found:
+        raise SpecError(f"{header}: LEVEL_SERVED is missing")
+    return int(found[1])
+
+
+def level_text(op: Operation, served: int) -> str:
+    """Every cluster that serves has the level `served`, so only higher ones are worth a sentence."""
+    members = (member for record in op.request.walk() for member in record.own) if op.request else ()
+    text = f" Needs cluster level {op.level}." if op.level > served else ""
+    late = (member for member in members if member.level > max(served, op.level) and not member.log_only)
+    return text + "".join(f" `{member.name}` needs cluster level {member.level}." for member in late)
+
+
+def operation_blocks(op: Operation, shown: set[str], served: int) -> list[str]:
+    blocks = [f"### {op.name} ({op.number})", paragraph(op.doc), paragraph(facts(op) + level_text(op, served))]
     if op.request:
         blocks += record_blocks(op.request, "Request:", shown)
     else:
@@ -106,12 +124,13 @@ def region(name: str, blocks: list[str]) -> Output:
     return Output(PAGE, "\n" + "".join(f"{block}\n\n" for block in blocks if block), region=name)
 
 
-def emit(spec: Spec) -> list[Output]:
+def emit(spec: Spec, root: Path) -> list[Output]:
     shared = [record for record in spec.records if record.section]
     # Requests and shared responses show their nested records. Other responses refer to them.
     in_requests = {r.name for op in spec.operations if op.request for r in op.request.walk()}
     shown = {r.name for record in shared for r in record.walk()} - in_requests
-    operations = [block for op in spec.operations for block in operation_blocks(op, shown)]
+    served = served_level(root)
+    operations = [block for op in spec.operations for block in operation_blocks(op, shown, served)]
     shown = set(in_requests)
     answers = [block for r in shared for block in (f"### {r.section}", *record_blocks(r, "", shown))]
     statuses = ((s.number, s.name, s.category, s.doc) for s in spec.statuses)

@@ -59,12 +59,6 @@ def c_header(spec: Spec) -> Output:
         doc = f"The request's `{field}`, or NULL if its operation has none."
         head = f"bool *reserve_field_{field}(struct op_request *r)"
         parts.append(c_function(doc, head, "r->op", members(field, "&"), "NULL"))
-    for field in FIELDS:
-        doc = f"The cluster level at which the operation got `{field}`, or 0."
-        levels = [
-            (f"OP_{op.name}", str(m.level)) for op in spec.operations for m in room_members(op) if m.name == field
-        ]
-        parts.append(c_function(doc, f"uint32_t reserve_level_of_{field}(enum op_code op)", "op", levels, "0"))
     return c_file("proto/reserve.gen.h", ABOUT, ['"proto/op.h"'], parts)
 
 

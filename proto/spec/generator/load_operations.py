@@ -71,7 +71,6 @@ def load_log(entry: Entry, records: Records, request: Record) -> Log:
         if not any(member.name == "queue" and member.required for member in request.own):
             entry.fail("'check' needs the required field 'queue'")
     return Log(
-        level=entry.integer("level", 1, 0xFFFF),
         records=touched,
         needs_space=needs_space if isinstance(needs_space, str) else entry.flag("needs_space"),
         checks_queue=bool(check),
@@ -111,18 +110,20 @@ def load_operation(entry: Entry, records: Records, statuses: dict[str, Status]) 
     kind = entry.one_of("kind", entry.get("kind", str), KINDS)
     request = load_request(entry, records)
     reply = load_reply(entry, records)
+    level = entry.integer("level", 1, 0xFFFF)
     log = None
     if kind == "logged":
         if request is None:
             entry.fail("a logged operation needs a request with at least one field")
         log = load_log(entry, records, request)
-        request = with_level(entry, request, log.level)
+        request = with_level(entry, request, level)
     function = load_function(entry, request, reply)
     members, gone_reasons = members_of(request), records.enums["gone_reason"]
     operation = Operation(
         name=entry.name,
         number=entry.integer("number", 1, OPERATION_MAX),
         kind=kind,
+        level=level,
         subject=Path(entry.file).stem,
         doc=entry.get("doc", str),
         http_doc=entry.text("http_doc"),

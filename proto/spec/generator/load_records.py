@@ -23,6 +23,7 @@ TYPES_OF_KEY = {
     "words": ("uint",),
     "sum": ("uint",),
     "values": ("map",),
+    "of_queue": ("map",),
     "item_bytes": ("texts",),
     "record": ("maps", "fields"),
 }
@@ -115,6 +116,8 @@ class Records:
             range=self.range(entry),
             default=self.number(entry, "default"),
             level=entry.integer("level", 1, 0xFFFF, 1),
+            not_logged=entry.flag("not_logged"),
+            of_queue=entry.flag("of_queue"),
             required=entry.flag("required"),
             always=entry.flag("always"),
             keep_zero=entry.flag("keep_zero"),

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from . import emit_c_api, emit_c_cli, emit_c_client, emit_c_records, emit_c_server, emit_c_types, emit_docs
-from . import emit_go, emit_java, emit_js, emit_python, emit_reserve
+from . import emit_go, emit_java, emit_js, emit_levels, emit_python, emit_reserve
 from .entry import SpecError
 from .load import FIELD_MAX, STATUS_MAX, load
 from .load_operations import OPERATION_MAX
@@ -23,12 +23,13 @@ def outputs(root: Path, spec: Spec) -> list[Output]:
         *emit_c_client.emit(spec, (root / "proto/holdfast.h").read_text(encoding="utf-8")),
         *emit_c_cli.emit(spec),
         *emit_c_api.emit(spec),
-        *emit_docs.emit(spec),
+        *emit_docs.emit(spec, root),
         *emit_go.emit(spec, root),
         *emit_js.emit(spec, root),
         *emit_java.emit(spec, root),
         *emit_python.emit(spec, root),
         *emit_reserve.emit(spec),
+        *emit_levels.emit(spec, root),
     ]
 
 

@@ -64,6 +64,8 @@ class Member:
     range: tuple[Number, Number] | None  # of the value, the length or the count
     default: Number | None
     level: int
+    not_logged: bool
+    of_queue: bool
     required: bool
     always: bool
     keep_zero: bool
@@ -165,7 +167,6 @@ class RepeatRule:
 class Log:
     """What the leader must know about a logged operation."""
 
-    level: int
     records: Number | Member
     needs_space: bool | str
     checks_queue: bool  # all that must hold before it is applied is that its queue exists
@@ -196,6 +197,7 @@ class Operation:
     name: str
     number: int
     kind: str
+    level: int
     subject: str  # the name of its file
     doc: str
     http_doc: str

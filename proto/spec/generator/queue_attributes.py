@@ -6,7 +6,7 @@ from pathlib import Path
 
 from .entry import SpecError
 
-ROW = re.compile(r'X\((\w+),\s*\d+,\s*([A-Z]+),[^"]*"([^"]*)",\s*\d+,((?:\s*"[^"]*")+)\)')
+ROW = re.compile(r'X\((\w+),\s*\d+,\s*([A-Z]+),[^"]*"([^"]*)",\s*(\d+),((?:\s*"[^"]*")+)\)')
 
 
 @dataclass(frozen=True)
@@ -14,6 +14,7 @@ class QueueAttribute:
     name: str
     type: str  # MS, BYTES, COUNT, PERCENT, BOOL, TEXT or ENUM
     choices: tuple[str, ...]  # of an ENUM, which travels as text
+    level: int
     doc: str
 
 
@@ -25,6 +26,8 @@ def load_queue_attributes(root: Path) -> list[QueueAttribute]:
     if not rows or len(rows) != len(re.findall(r"\bX\(", table)):
         raise SpecError(f"{header}: cannot read every row of QUEUE_ATTRIBUTE_MAP")
     return [
-        QueueAttribute(name, kind, tuple(filter(None, choices.split("|"))), "".join(re.findall(r'"([^"]*)"', doc)))
-        for name, kind, choices, doc in rows
+        QueueAttribute(
+            name, kind, tuple(filter(None, choices.split("|"))), int(level), "".join(re.findall(r'"([^"]*)"', doc))
+        )
+        for name, kind, choices, level, doc in rows
     ]

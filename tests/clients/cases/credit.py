@@ -166,7 +166,7 @@ def credit_is_whole_after_a_settle_times_out(t: Context) -> None:
 
 
 @case()
-def old_node_gets_its_credit_separately(t: Context) -> None:
+def offer_that_the_node_does_not_take_is_given_separately(t: Context) -> None:
     def ignore_offer(passing: Passing) -> str | None:
         if not is_offer(passing):
             return None

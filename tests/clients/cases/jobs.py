@@ -239,23 +239,6 @@ def wait_and_cancel_through_a_relay_whose_leader_dies(t: Context) -> None:
 
 
 @case()
-def older_node_rejects_a_subscription_without_credit(t: Context) -> None:
-    def is_without_credit(passing: Passing) -> bool:
-        return passing.is_request("SUBSCRIBE") and passing.frame.fields["credit"] == 0
-
-    t.create()
-    t.put("first", "second")
-    client = t.worker()
-    received = client.begun()
-    rejected = t.network.once(is_without_credit, lambda p: p.reject("InvalidArgument", element="credit"))
-    t.network.cut_all()
-    assert rejected.wait(PATIENCE)
-    client.finish(received)
-    assert body_of(client.begun()) == "second"
-    assert len(list(filter(is_without_credit, t.network.passed))) == 1 and not client.log, client.log
-
-
-@case()
 def cancel_by_key_tells_what_it_left(t: Context) -> None:
     t.create()
     t.put("returned", "running", "ready", keys=["import"])
@@ -267,7 +250,6 @@ def cancel_by_key_tells_what_it_left(t: Context) -> None:
     assert (report["cancelled"], report["left"]) == (2, 3) and "revoke" in report["explanation"], report
     report = client.do("cancel", queue=t.queue, key="import", report=True, revoke=True)
     assert (report["cancelled"], report["left"]) == (2, 1) and t.bodies() == ["ready"], report
-    assert t.requests("MODIFY")[-1]["include_returned"], "a node of release 0.5.0 would leave the returned message"
 
 
 @case()

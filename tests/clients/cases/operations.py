@@ -2,7 +2,6 @@
 
 from context import case
 from driver import body_of, message
-from proxy import CHANGED
 
 DAY = 86_400_000
 
@@ -32,9 +31,6 @@ def ensure_and_set(t):
     client.do("ensure", **first)
     assert attributes() == (10, 60_000)
     assert client.error("create", **first)["status"] == "QueueExists"
-    # A node of release 0.3.0 ignores the field `ensure`.
-    t.network.once(lambda passing: passing.is_request("QUEUE_CREATE"), lambda passing: passing.reject("QueueExists"))
-    client.do("ensure", **first)
 
 
 @case()
@@ -137,21 +133,6 @@ def check_with_a_filter(t):
     client = t.driver()
     for tag in ("shop", "billing"):
         assert client.do("check", topic=t.queue, filter=tag, max=2, wait_ms=20_000)["bodies"] == [tag.encode().hex()]
-
-
-@case()
-def check_with_a_filter_needs_level_5(t):
-    """An older node would ignore the filter, and the caller would decide the messages of other services."""
-
-    def lower_the_level(passing):
-        if passing.is_reply("NODE_STATUS"):
-            passing.frame.fields["level"] = 4
-            return CHANGED
-
-    t.cluster.call("TOPIC_CREATE", topic=t.queue)
-    t.network.add(lower_the_level)
-    assert t.driver().error("check", topic=t.queue, filter="shop", max=1, wait_ms=0)["status"] == "Unsupported"
-    assert not t.network.requests("TOPIC_CHECK")
 
 
 @case()

@@ -105,7 +105,6 @@ def test_a_table_is_upgraded_while_old_and_new_relays_run(
 ):
     old = start_relay(command=[*old_relay, database.url])
     new = start_relay()
-    until(lambda: not database.sql(TRIGGERS), "the end of the trigger")
     database.insert(queue, range(100))
     database.await_rows(0)
     file = database.sql("SELECT pg_relation_filenode('holdfast_outbox')")
@@ -114,6 +113,7 @@ def test_a_table_is_upgraded_while_old_and_new_relays_run(
         with pytest.raises(psycopg.errors.LockNotAvailable):
             database.sql(print_schema())
     database.sql(print_schema() * 2)
+    assert database.sql(TRIGGERS) == []
     assert database.sql("SELECT pg_relation_filenode('holdfast_outbox')") == file
     assert len(database.sql("SELECT 1 FROM pg_indexes WHERE tablename = 'holdfast_outbox'")) == 3
 
@@ -126,18 +126,6 @@ def test_a_table_is_upgraded_while_old_and_new_relays_run(
     new.send_signal(signal.SIGCONT)
     database.await_rows(0)
     assert [(message.body, message.tag) for message in take_messages(client, queue)] == [(b"news", "t")]
-
-
-def test_a_relay_that_may_not_drop_the_trigger_prints_the_statement(database, client, queue, old_table, start_relay):
-    database.sql(
-        "CREATE ROLE guest LOGIN; GRANT USAGE ON SCHEMA public TO guest; GRANT ALL ON holdfast_outbox TO guest"
-    )
-    relay = start_relay(url=database.url + " user=guest")
-    database.insert(queue, [1])
-    database.await_rows(0)
-    assert take(client, queue) == [b"1"]
-    database.sql(until(lambda: relay.log().partition("can run: ")[2].partition("\n")[0], "the statement"))
-    assert database.sql(TRIGGERS) == []
 
 
 def test_a_table_in_another_schema_is_named(database, start_relay):

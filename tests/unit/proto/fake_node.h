@@ -162,6 +162,8 @@ static void drop_conn(struct fake_conn *c)
     *c = (struct fake_conn){.fd = -1};
 }
 
+#define LEVEL_OF_FAKE 255u /* Every request passes the client's check. */
+
 static void own_question(struct fake *f, const struct op_request *request,
                          struct op_reply *reply)
 {
@@ -172,6 +174,7 @@ static void own_question(struct fake *f, const struct op_request *request,
         reply->hello.leader_id = f->leader_id;
         reply->hello.leader = slice_text(f->leader);
         reply->hello.term = f->term;
+        reply->hello.level = reply->hello.level_highest = LEVEL_OF_FAKE;
         reply->hello.frame_bytes_max = LIMIT_FRAME_BYTES;
         if (f->wants_login) {
             reply->hello.auth = slice_text("password");
@@ -182,6 +185,7 @@ static void own_question(struct fake *f, const struct op_request *request,
         reply->node_status.version = slice_text("0");
         reply->node_status.state =
             slice_text(f->leader_id == f->node ? "leader" : "follower");
+        reply->node_status.level = reply->node_status.level_highest = LEVEL_OF_FAKE;
         reply->node_status.term = f->term;
         reply->node_status.leader_id = f->leader_id;
         reply->node_status.leader = slice_text(f->leader);

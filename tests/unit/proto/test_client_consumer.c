@@ -250,7 +250,7 @@ static void credit_follows_the_work(void **state)
     POLL_UNTIL(bed->client, o.ended == 2);
     assert_int_equal(count_of(bed->a, OP_SETTLE), 1);
     assert_int_equal(hf_pending(bed->client), 0);
-    /* This node ignores the credit in the settle, as those of release 0.5.0 do. */
+    /* This node does not take the credit in the settle. */
     POLL_UNTIL(bed->client, count_of(bed->a, OP_CREDIT) == 1);
     assert_int_equal(copy_of(bed->a, OP_CREDIT, 0).credit, 2);
 }

@@ -3,10 +3,12 @@
 
 import contextlib
 import io
+import json
 import os
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 import unittest
 from pathlib import Path
@@ -16,7 +18,9 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "proto/spec"))
 
+from generator.load import load  # noqa: E402
 from generator.main import main  # noqa: E402
+from generator.model import Record  # noqa: E402
 
 OPERATIONS = "proto/spec/operations/probe.toml"
 FIELDS = "proto/spec/fields.toml"
@@ -62,7 +66,7 @@ WRONG_OPERATIONS = [
     ("[PROBE]", "[PING]", "PING: the operation is already defined in"),
     ("[PROBE]", "[probe]", "probe: the name must have the form of QUEUE_CREATE"),
     ('"logged"', '"loged"', "PROBE: unknown kind 'loged'"),
-    ('"logged"', '"read"', "PROBE: unknown or misplaced key 'level'"),
+    ('"logged"', '"read"', "PROBE: unknown or misplaced key 'records'"),
     ("records = 1", "", "PROBE: 'records' is missing"),
     ("level = 99", "", "PROBE: 'level' is missing"),
     ('permission = "manage"', "", "PROBE: 'permission' is missing"),
@@ -122,7 +126,8 @@ class Generator(unittest.TestCase):
             "broker/gateway/doors/api",
         ):
             (self.root / folder).mkdir(parents=True)
-        for file in ("docs/protocol.md", "proto/holdfast.h", "proto/limits.h", "proto/queue_attributes.h"):
+        headers = ("proto/holdfast.h", "proto/limits.h", "proto/queue_attributes.h", "raftlog/level.h")
+        for file in ("docs/protocol.md", *headers):
             shutil.copy(ROOT / file, self.root / file)
 
     def append(self, file, text):
@@ -192,6 +197,42 @@ class Generator(unittest.TestCase):
         )
         compiler = [os.environ.get("CC", "cc"), *flags.split(), f"-I{self.root}", f"-I{ROOT}"]
         subprocess.run([*compiler, *sources], check=True)
+
+
+class Levels(unittest.TestCase):
+    LIST_FIELDS = """import json, pathlib, generator.load
+spec = generator.load.load(pathlib.Path("../.."))
+records = {op.name: list(op.request.walk()) if op.request else [] for op in spec.operations}
+print(json.dumps({op: [f"{r.name}.{m.name}" for r in each for m in r.own] for op, each in records.items()}))"""
+
+    def released_fields(self, commit: str) -> dict[str, list[str]]:
+        """The fields of each operation's request, as the generator of that release reads them."""
+        git = ["git", "-c", "safe.directory=*", "-C", ROOT, "archive", commit, "proto/spec", "proto/limits.h"]
+        archive = subprocess.run(git, capture_output=True, check=False)
+        if archive.returncode != 0:
+            self.skipTest("this clone lacks the commit of the last release")
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        tarfile.open(fileobj=io.BytesIO(archive.stdout)).extractall(folder)
+        return json.loads(subprocess.check_output([sys.executable, "-c", self.LIST_FIELDS], cwd=folder / "proto/spec"))
+
+    def test_what_the_last_release_would_skip_has_a_higher_level(self) -> None:
+        _, commit, level = (ROOT / "tests/upgrade/releases").read_text().splitlines()[-1].split()
+        released = self.released_fields(commit)
+        unknown = []
+
+        def search(op: str, record: Record | None) -> None:
+            for member in record.own if record else ():
+                if member.level <= int(level):
+                    name = f"{record.name}.{member.name}"
+                    unknown.extend([] if name in released[op] else [f"{op}: {name}"])
+                    search(op, member.record)
+
+        for op in load(ROOT).operations:
+            if op.level <= int(level) and op.name not in released:
+                unknown.append(op.name)
+            elif op.level <= int(level) and op.name not in ("HELLO", "NODE_STATUS"):
+                search(op.name, op.request)
+        self.assertEqual(unknown, [], f"give these a level above {level} in proto/spec")
 
 
 if __name__ == "__main__":

@@ -22,9 +22,6 @@
 #include <string.h>
 
 #define PREFIX_BYTES 4u /* "/v1/" */
-/* Nodes of release 0.2.0 reject fields up to this level if the cluster is not ready for them.
- * They skip those of a higher level, and report success. */
-#define LEVEL_NODES_CHECK 3u
 
 /* ---- answers ---- */
 
@@ -241,53 +238,6 @@ static void on_reply(void *ctx, const struct op_reply *reply)
     }
 }
 
-static void on_level(void *ctx, const struct op_reply *reply)
-{
-    struct api_call *c = ctx;
-    struct hf_error error;
-
-    if (client_check_level(c->call.cluster, &reply->node_status, c->request.level,
-                           &error) == HF_OK) {
-        call_send(&c->call, &c->request, on_reply);
-    } else {
-        struct op_error refusal = error_from_client(&error);
-
-        on_error(c, &refusal);
-    }
-}
-
-/* The level of the request as it is sent on: a field that is false or empty is left out. */
-static uint32_t level_needed(const struct op_request *request, struct arena *arena)
-{
-    struct op_buffer bytes = {0};
-    struct op_error error = {0};
-    struct op_request sent;
-    bool known = op_encode_request(request, &bytes) == HF_OK &&
-                 op_decode_request(slice_of(bytes.data, bytes.len), arena, &sent, NULL,
-                                   &error) == HF_OK;
-
-    op_buffer_done(&bytes);
-    return known ? sent.level : request->level;
-}
-
-static bool is_level_in_doubt(const struct api_call *c)
-{
-    return c->request.level > LEVEL_NODES_CHECK &&
-           c->request.level > client_known_level(c->call.cluster);
-}
-
-static void send_request(struct api_call *c)
-{
-    if (is_level_in_doubt(c)) {
-        c->request.level = level_needed(&c->request, c->call.arena);
-    }
-    if (is_level_in_doubt(c)) {
-        call_send(&c->call, &(struct op_request){.op = OP_NODE_STATUS}, on_level);
-    } else {
-        call_send(&c->call, &c->request, on_reply);
-    }
-}
-
 /* "/v1/queue-create" is QUEUE_CREATE. 0: there is no such operation. */
 static enum op_code operation_of(const char *path)
 {
@@ -361,7 +311,7 @@ static void run_request(struct hf_client *cluster, struct http_request *http,
         c->call.cluster = cluster;
         c->route = route;
         c->request = request;
-        send_request(c);
+        call_send(&c->call, &c->request, on_reply);
     }
 }
 

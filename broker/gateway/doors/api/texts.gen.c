@@ -234,11 +234,11 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "| kind | name | effect |\n"
         "|---|---|---|\n"
-        "| 1 | cancel | removes a scheduled message, also one that waits for a retry. With `include_ready` also a parked one, or a ready one that was never delivered; with `include_returned` one that is ready after a delivery; with `revoke` a leased one, and from cluster level 7 on also one that is ready after a delivery |\n"
+        "| 1 | cancel | removes a scheduled message, also one that waits for a retry. With `include_ready` also a parked one, or a ready one that was never delivered; with `include_returned` one that is ready after a delivery; with `revoke` a leased one and one that is ready after a delivery |\n"
         "| 2 | reschedule | a scheduled message becomes ready at `deliver_at`, or after `delay` |\n"
         "| 3 | fire | a scheduled message becomes ready at once |\n"
         "| 4 | priority | a scheduled or ready message gets `priority` |\n"
-        "| 5 | take | a scheduled, ready or parked message is leased to the caller for `lease`; by `id` only. Needs cluster level 2, and level 4 for the next message of a group |\n"
+        "| 5 | take | a scheduled, ready or parked message is leased to the caller for `lease`; by `id` only |\n"
         "\n"
         "A leased message gives InFlight, with `message_state`. A message in another state than the kind needs gives\n"
         "InvalidArgument, with the element `id` or `key` and `message_state`. A message that is gone gives MessageNotFound,\n"
@@ -308,7 +308,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "A consumer group that keeps no acked messages gets them from its topic's history instead: see TOPIC_HISTORY. It gets\n"
         "all that were due since `from` and `due_from`, and routed before `to`. So does a [reset](rocketmq.md#resetting-a-group)\n"
         "of one that keeps them: a request without `to`, whose `due_from` is above 0 and not before `from`.\n"
-        "From cluster level 10 on, `id` can be that of a message in the history, as TOPIC_SEARCH returns it. The group then gets a\n"
+        "`id` can also be that of a message in the history, as TOPIC_SEARCH returns it. The group then gets a\n"
         "new copy behind its backlog, unless its subscription has a filter. Any other replay by `id` needs `retain_acked`.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
@@ -326,7 +326,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "moment get it, even if one is full or paused.\n"
         "\n"
         "The topic remembers a `dedup_id` for its `dedup_window`, whatever the settings of its subscribers are. A repeat within\n"
-        "that time stores nothing. Below cluster level 9, a `dedup_id` requires `route_when_due`.\n"
+        "that time stores nothing.\n"
         "\n"
         "Permission: `send` on `topic`.\n",
     },
@@ -491,8 +491,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Topics",
         "Subscribe a queue to a topic",
         "The queue gets a copy of each later message that matches both `filter` and `where`.\n"
-        "Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter. Below\n"
-        "cluster level 7, it has at most 256 in all.\n"
+        "Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter.\n"
         "\n"
         "Permission: `manage` on `topic`; also `manage` on `queue`, and `receive` on `copy_from`.\n",
     },
@@ -543,14 +542,14 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "expression. `key` names the rule within its queue. Each firing sends an ordinary message built from `template`, with\n"
         "`key` among its keys.\n"
         "\n"
-        "`cron` has the fields `second minute hour day month weekday`; from cluster level 2 on, the [crontab\n"
+        "`cron` has the fields `second minute hour day month weekday`, and the [crontab\n"
         "forms](semantics.md#calendars) work too. `zone` is a name from the time zone database. When the clocks change, a\n"
         "skipped time fires at the moment of the change, and a repeated time fires the first time. With `*` as the hour,\n"
         "firings follow real hours.\n"
         "\n"
         "The node that takes the request stores the zone's rules with the rule, so every node computes the same times. An\n"
         "update of the time zone database applies when the rule is set again. Setting an identical rule keeps its schedule\n"
-        "and counters. From level 2 on, a changed rule with the same times keeps its next firing.\n"
+        "and counters. A changed rule with the same times keeps its next firing.\n"
         "\n"
         "A firing that is more than a minute late counts as missed:\n"
         "\n"
@@ -770,7 +769,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "An operator sends `stop` and `resume`; `resume` also ends a hold early. Both are audited. Gateways send the other\n"
         "kinds. `hold` without `id` holds an active target. `hold` and `recover` with the `id` of a probe begin the next hold or\n"
-        "make the target active; below cluster level 5, it must be the latest probe. `note` only records an error. In any other state these change nothing.\n"
+        "make the target active. `note` only records an error. In any other state these change nothing.\n"
         "\n"
         "Permission: `receive` on `queue`; also `manage` to stop or resume.\n",
     },
@@ -863,7 +862,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Troubleshooting",
         "List the dead letters of a queue, or count them by error",
         "They are its parked messages, and the messages in its\n"
-        "dead-letter queue that came from it. Errors are grouped by the line that names the exception; from cluster level 7 on,\n"
+        "dead-letter queue that came from it. Errors are grouped by the line that names the exception,\n"
         "without the numbers, ids and addresses in it. One request visits at most 16384 messages, so a page may be empty although\n"
         "it has a `cursor`. A message that moves between two requests may appear twice or not at all.\n"
         "\n"
@@ -874,9 +873,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Retry dead letters of a queue",
         "Each becomes ready in that queue in one atomic step, with its counters at 0. Select\n"
         "them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key` and `group` select by themselves, or narrow\n"
-        "any of these but `entries`. They need cluster level 10, and a leader of an older release ignores them. A message stays\n"
-        "where it is if a consumer holds it, if the queue rejects it, or if another message holds its dedup id under\n"
-        "`until_done`. While the response has a `cursor`, repeat the request with it.\n"
+        "any of these but `entries`. A message stays where it is if a consumer holds it, if the queue rejects it, or if another\n"
+        "message holds its dedup id under `until_done`. While the response has a `cursor`, repeat the request with it.\n"
         "\n"
         "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
     },
@@ -1029,7 +1027,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Bundles",
         "Cancel a bundle and its parts",
         "The final job is never sent, and no further part can join. The parts are cancelled in\n"
-        "steps after the response; below cluster level 8, dead parts stay where they are. Fails with BundleEnded if the bundle\n"
+        "steps after the response. Fails with BundleEnded if the bundle\n"
         "has finished.\n"
         "\n"
         "Permission: `schedule` on `queue`.\n",

@@ -2,7 +2,16 @@
 
 "use strict";
 
-const { Closed, InvalidArgument, Timeout, UnknownOutcome } = require("../../generated/errors.js");
+const {
+  Closed,
+  InvalidArgument,
+  NoLeader,
+  NotLeader,
+  Timeout,
+  UnknownOutcome,
+  Unsupported,
+} = require("../../generated/errors.js");
+const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 const { clearTimeout, performance, queueMicrotask, setTimeout } = require("../timers.js");
 const { describe } = require("../values.js");
@@ -29,6 +38,10 @@ class Dispatcher {
   #stalled = 0;
   #rewriting = false;
   #closed = false;
+  /** @type {Link | undefined} No call is written to it while it is asked, so that none overtakes another. */
+  #askingLevel;
+  /** @type {WeakMap<Call, Link>} The connection whose level was found too low for a call, and was asked again. */
+  #levelAskedOn = new WeakMap();
 
   /** @param {import("../settings.js").Settings} settings */
   constructor(settings) {
@@ -143,7 +156,7 @@ class Dispatcher {
   /** @param {Call} call */
   #write(call) {
     const link = this.finder.leader;
-    if (!link || this.#rewriting) {
+    if (!link || this.#rewriting || link === this.#askingLevel) {
       return;
     }
     const now = this.now();
@@ -168,8 +181,47 @@ class Dispatcher {
         link.sends.enter(call, now);
       }
     } catch (cause) {
-      this.#end(call, cause instanceof HoldfastError ? cause : new InvalidArgument(describe(cause), { cause }));
+      if (!(cause instanceof Unsupported)) {
+        this.#end(call, cause instanceof HoldfastError ? cause : new InvalidArgument(describe(cause), { cause }));
+      } else if (this.#levelAskedOn.get(call) === link) {
+        this.#giveUp(call, cause);
+      } else {
+        this.#askLevel(call, link);
+      }
     }
+  }
+
+  /**
+   * The level may have risen. A new leader may be about to apply or raise it, so this first asks whether it serves.
+   * @param {Call} call
+   * @param {Link} link
+   */
+  #askLevel(call, link) {
+    const resume = () => {
+      if (link === this.#askingLevel) {
+        this.#askingLevel = undefined;
+      }
+      this.#leaderChanged();
+    };
+    /** @param {Outcome} outcome */
+    const onStatus = (outcome) => {
+      if (outcome instanceof HoldfastError) {
+        link.fail(outcome);
+      } else {
+        link.level = Math.max(link.level, outcome.fields.level);
+        this.#levelAskedOn.set(call, link);
+      }
+      resume();
+    };
+    this.#askingLevel = link;
+    link.send({ op: Op.NODE_STATUS, fields: { wantReady: true } }, (outcome) => {
+      if (outcome instanceof Lost || outcome instanceof NotLeader || outcome instanceof NoLeader) {
+        this.finder.demote(link, outcome);
+        resume();
+      } else {
+        link.send({ op: Op.NODE_STATUS, fields: {} }, onStatus);
+      }
+    });
   }
 
   /**

@@ -3,7 +3,7 @@
 "use strict";
 
 const { SettleKind } = require("../../generated/enums.js");
-const { Closed, Unsupported } = require("../../generated/errors.js");
+const { Closed } = require("../../generated/errors.js");
 const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 const { redirected } = require("../redirect.js");
@@ -23,7 +23,6 @@ class Engine {
   #dispatcher;
   #producer;
   #openSends = 0;
-  #knownLevel = 0;
   #onSendsEnded = ignore;
   #closed = false;
 
@@ -60,21 +59,6 @@ class Engine {
       const abandon = numbered ? this.#startSend(request, done) : this.#startCall(request, done);
       signal?.addEventListener("abort", onAbort, { once: true });
     });
-  }
-
-  /**
-   * Call this before sending a field that must not be ignored. An older node skips the fields that it does not know.
-   * @param {number} level
-   * @param {string} feature
-   * @param {AbortSignal} [signal]
-   */
-  async requireLevel(level, feature, signal) {
-    if (this.#knownLevel < level) {
-      this.#knownLevel = (await this.call({ op: Op.NODE_STATUS, fields: {} }, signal)).fields.level;
-    }
-    if (this.#knownLevel < level) {
-      throw new Unsupported(`${feature} needs cluster level ${level}: upgrade all nodes`);
-    }
   }
 
   /** @param {string} address */

@@ -310,7 +310,8 @@ class Finder {
    * @param {Link} link
    * @param {import("../codec.js").Fields} status
    */
-  #answered(link, { nodeState, term, leader, leaderId, members, clusterId }) {
+  #answered(link, { nodeState, term, leader, leaderId, members, clusterId, level }) {
+    link.level = Math.max(link.level, level);
     // A learned address, such as 127.0.0.1:7400, may lead to another cluster from here.
     if (clusterId && this.#settings.addresses.includes(link.address)) {
       this.#clusters.add(clusterId);

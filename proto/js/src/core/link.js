@@ -3,6 +3,7 @@
 "use strict";
 
 const { AuthFailed, Closed, IoError, NotLeader, ProtocolError } = require("../../generated/errors.js");
+const { LEVEL_NEEDED } = require("../../generated/levels.js");
 const { errorRecord, Op } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
@@ -12,6 +13,7 @@ const { describe } = require("../values.js");
 const { Admission } = require("./admission.js");
 const { rejection } = require("./call.js");
 const { encodeFrame, FrameReader } = require("./frames.js");
+const { checkLevel } = require("./level.js");
 const { dial, socketError } = require("./socket.js");
 
 /** @import { Done, Operation, Request } from "./call.js" */
@@ -29,6 +31,8 @@ class Link {
   pinged = false;
   /** It has been idle since the node was last heard, so a firewall may have dropped it without a sign. */
   wasIdle = false;
+  /** The cluster level that the node has last reported. `send` refuses a request that needs more. */
+  level = 1;
   sends = new Admission();
   /** @type {Map<number, { op: Operation, reply: import("../codec.js").Table, done: Done, sentAt: number }>} */
   #pending = new Map();
@@ -64,6 +68,9 @@ class Link {
   send(request, done) {
     const id = ++this.#lastId;
     const pieces = encodeFrame(id, request);
+    if (this.level < LEVEL_NEEDED) {
+      checkLevel(request.op.number, pieces.slice(1), this.level);
+    }
     if (this.#output.length === 0) {
       queueMicrotask(() => this.#flush());
     }

@@ -12,7 +12,7 @@
 "use strict";
 
 const { randomBytes } = require("#platform").crypto;
-const { InvalidArgument, NotLeader, Timeout } = require("../../generated/errors.js");
+const { NotLeader, Timeout } = require("../../generated/errors.js");
 const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 const { after, backoff, Call, ignore } = require("./call.js");
@@ -47,7 +47,6 @@ class Subscription {
   #ending = false;
   #confirmed = false;
   #everConfirmed = false;
-  #needsCredit = false; // The leader is of release 0.5.0 or earlier, and reports no cancels.
   #credit = 0; // given, and not yet seen to be used
   #offered = 0; // Credit in settles that have no response yet.
   #failures = 0;
@@ -72,7 +71,7 @@ class Subscription {
   /** Gives credit for all of the receiver's room, subscribing first if necessary. */
   refill() {
     const credit = Math.max(this.#receiver.room(0) - this.#credit, 0);
-    const beginsToListen = !this.#call && !this.#needsCredit && this.#receiver.listens();
+    const beginsToListen = !this.#call && this.#receiver.listens();
     if ((credit === 0 && !beginsToListen) || this.#ending || this.#timer) {
       return;
     }
@@ -192,7 +191,6 @@ class Subscription {
       this.#tell(Op.UNSUBSCRIBE, {});
     }
     if (!this.#confirmed) {
-      this.#needsCredit = false;
       this.#receiver.subscribed();
     }
     this.#confirmed = true;
@@ -229,9 +227,7 @@ class Subscription {
       return; // The receiver calls `stop` again at its next tick.
     }
     let pause = 0;
-    if (outcome instanceof InvalidArgument && outcome.element === "credit" && !this.#needsCredit) {
-      this.#needsCredit = true;
-    } else if (outcome instanceof HoldfastError && !(outcome instanceof Lost || outcome instanceof NotLeader)) {
+    if (outcome instanceof HoldfastError && !(outcome instanceof Lost || outcome instanceof NotLeader)) {
       if (["client", "fatal"].includes(outcome.category) && !this.#everConfirmed) {
         return this.#receiver.refused(outcome);
       }

@@ -70,6 +70,8 @@ class Call:
     on_more: Callable[[Reply], None] | None = None
     """Makes the call a stream, which ends with its connection."""
     link: "Link | None" = field(default=None, init=False)
+    level_asked_on: "Link | None" = field(default=None, init=False)
+    """The connection whose level was found too low for the request, and was asked again."""
     started_at: float = field(default=0.0, init=False)
     """By the host's clock, which includes stalls."""
     request_id: int = field(default=0, init=False)

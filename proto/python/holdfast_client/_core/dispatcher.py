@@ -5,8 +5,8 @@ from functools import partial
 
 from .._error import HoldfastError
 from .._settings import Settings
-from .._spec import Field, may_repeat
-from ..errors import Closed, InvalidArgument, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
+from .._spec import Field, Op, may_repeat
+from ..errors import Closed, InvalidArgument, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome, Unsupported
 from .call import LONG_POLLS, Call, Outcome, Reply, Request, backoff
 from .finder import Finder
 from .host import Host, Timer
@@ -29,6 +29,7 @@ class Dispatcher:
         self._ticked_at = 0.0
         self._stalled = 0.0
         self._rewriting = False
+        self._asking_level: Link | None = None  # No call is written to it meanwhile, so none overtakes another.
 
     def now(self) -> float:
         """The clock of deadlines. It omits the time in which this process stood still."""
@@ -107,6 +108,8 @@ class Dispatcher:
                 self._write(call, leader)
 
     def _write(self, call: Call, link: Link) -> None:
+        if link is self._asking_level:
+            return
         now = self.now()
         request, left = call.request, call.deadline - now
         if left <= 0:
@@ -121,10 +124,40 @@ class Dispatcher:
             call.link = link
             if is_send:
                 link.sends.enter(call, now)
+        except Unsupported as error:
+            if call.level_asked_on is link:
+                self._give_up(call, error)
+            else:
+                self._ask_level(call, link)
         except HoldfastError as error:
             self._end(call, error)
         except (TypeError, ValueError, OverflowError) as error:
             self._end(call, InvalidArgument(f"cannot encode the request: {error}"))
+
+    def _ask_level(self, call: Call, link: Link) -> None:
+        """The level may have risen. A new leader may be about to apply or raise it, so first ask whether it serves."""
+
+        def on_ready(outcome: Outcome) -> None:
+            if isinstance(outcome, Lost | NotLeader | NoLeader):
+                self.finder.demote(link, outcome)
+                resume()
+            else:
+                link.send(Request(Op.NODE_STATUS, {}), on_status)
+
+        def on_status(outcome: Outcome) -> None:
+            if isinstance(outcome, Reply):
+                link.level, call.level_asked_on = max(link.level, outcome.fields.get(Field.LEVEL, 0)), link
+            else:
+                link.fail(outcome)
+            resume()
+
+        def resume() -> None:
+            if link is self._asking_level:
+                self._asking_level = None
+            self._leader_changed()
+
+        self._asking_level = link
+        link.send(Request(Op.NODE_STATUS, {Field.WANT_READY: True}), on_ready)
 
     def _answered(self, call: Call, link: Link, outcome: Outcome) -> None:
         link.sends.leave(call, self.now(), confirmed=isinstance(outcome, Reply))

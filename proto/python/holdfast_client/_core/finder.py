@@ -195,6 +195,7 @@ class Finder:
         if not isinstance(outcome, Reply):
             return link.fail(outcome)
         status = outcome.fields
+        link.level = max(link.level, status.get(Field.LEVEL, 0))
         if self._is_foreign(link, status.get(Field.CLUSTER_ID, 0)):
             return link.fail(NoLeader("it belongs to another cluster"))
         state, term = status.get(Field.NODE_STATE), status.get(Field.TERM, 0)

@@ -5,12 +5,14 @@ import struct
 from collections.abc import Callable
 
 from .._error import HoldfastError, rejection
+from .._levels import LEVEL_NEEDED
 from .._spec import Field, Limit, Op
 from .._values import pack, unpack
 from ..errors import AuthFailed, Closed, NotLeader, ProtocolError, TooLarge
 from .admission import Admission
 from .call import Done, Reply, Request
 from .host import Host
+from .level import check_level
 
 LENGTH = struct.Struct(">I")
 ARRAY_16 = struct.Struct(">BH")
@@ -54,6 +56,8 @@ class Link:
         self.pinged = False
         self.was_idle = False
         """It has been idle since the node was last heard, so a firewall may have dropped it without a sign."""
+        self.level = 1
+        """The cluster level that the node has last reported. `send` refuses a request that needs more."""
         self.sends = Admission()
         self._host, self._on_connect, self._on_end = host, on_connect, on_end
         self._pending: dict[int, tuple[int, Done, float]] = {}  # operation, callback, time of sending
@@ -67,6 +71,8 @@ class Link:
         """Queue a request and return its id. All requests of one turn of the loop share a write."""
         self._last_id += 1
         pieces = encode(self._last_id, request)
+        if self.level < LEVEL_NEEDED:
+            check_level(request.op, pieces[1:], self.level)
         if not self._output:
             self._host.soon(self._flush)
         self._output += pieces

@@ -18,7 +18,7 @@ from typing import Protocol
 from .._error import HoldfastError
 from .._spec import Field, Op
 from .._values import Fields
-from ..errors import InvalidArgument, NotLeader, QueueNotFound, Timeout
+from ..errors import NotLeader, QueueNotFound, Timeout
 from .call import Call, Outcome, Reply, Request, backoff, ignore
 from .dispatcher import Dispatcher
 from .host import Timer
@@ -68,7 +68,7 @@ class Subscription:
         self._unconfirmed = False  # a stream has ended without the leader's word that nothing was lost
         self._stop_by = 0.0
         self._failures = 0
-        self._needs_credit = not fields.get(Field.REPORT_CANCELS)
+        self._listens = bool(fields.get(Field.REPORT_CANCELS))
         # Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
         self._attempt_prefix, self._attempt = os.urandom(8), 1
 
@@ -80,7 +80,7 @@ class Subscription:
     def refill(self) -> None:
         """Give credit for all of the consumer's room, subscribing first if necessary."""
         more = max(self._consumer.room() - self._credit, 0)
-        if self._on_end or self._timer or not more and (self._call or self._needs_credit):
+        if self._on_end or self._timer or not more and (self._call or not self._listens):
             return
         if self._call is None and not self._offered:
             self._subscribe(more, self._dispatcher.deadline())
@@ -150,8 +150,7 @@ class Subscription:
             self._tell(Op.UNSUBSCRIBE, {})
         elif first and self._on_end:
             self._end_stream()
-        if first and self._fields.get(Field.REPORT_CANCELS):
-            self._needs_credit = False
+        if first and self._listens:
             self._consumer.subscribed()
         if messages := reply.fields.get(Field.MESSAGES):
             self._attempt += 1
@@ -179,8 +178,6 @@ class Subscription:
         pause = 0.0
         if self._on_end:
             pause = STOP_RETRY if self._unconfirmed else 0
-        elif isinstance(outcome, InvalidArgument) and outcome.element == "credit" and not self._needs_credit:
-            self._needs_credit = True  # The node is of release 0.5.0 or earlier, and reports no cancels.
         elif isinstance(outcome, HoldfastError) and not isinstance(outcome, Lost | NotLeader):
             if outcome.category in ("client", "fatal") and not self._ever_confirmed:
                 return self._consumer.fail(outcome)

@@ -68,7 +68,7 @@ def _cancel(message: Fields) -> Request:
 
 
 def _notice(message: Fields) -> Request:
-    """Sends a copy that a worker only reports as revoked. To a worker of release 0.4.0, it has expired."""
+    """Sends a copy that a worker only reports as revoked."""
     envelope = json.loads(message[Field.BODY])
     envelope["headers"].update(expires=LONG_AGO, eta=None)
     attributes = {**message.get(Field.ATTRIBUTES, {}), "revoked": True}

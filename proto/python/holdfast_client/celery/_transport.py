@@ -206,7 +206,7 @@ class Channel(virtual.Channel):
         self._inplace_augment_message(message, exchange, routing_key)
         body, options, task = _encode(message), self.send_options(message), running_task()
         is_task = "task" in message["headers"]
-        if not exchange and (dedup_id := message["properties"].get(DEDUP_ID)):  # below level 9, topics reject it
+        if not exchange and (dedup_id := message["properties"].get(DEDUP_ID)):
             options["dedup_id"] = shorten(dedup_id)
         store = partial(self._store, exchange, routing_key or "", body, options, is_task)
         is_control = bool(exchange) and exchange.endswith(".pidbox")

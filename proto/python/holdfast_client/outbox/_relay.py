@@ -46,7 +46,6 @@ class Relay:
 
     async def run(self) -> None:
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._drop_trigger())
             while True:
                 begin = time.monotonic()
                 # A task may end during the search, which has then seen the rows that the task deleted.
@@ -56,23 +55,6 @@ class Relay:
                     self._draining.add(to)
                     tasks.create_task(self._drain(to))
                 await asyncio.sleep(poll_pause(idle=begin - self._busy_at, search=time.monotonic() - begin))
-
-    async def _drop_trigger(self) -> None:
-        """A table of release 0.7.0 has a trigger that notifies."""
-        advice = "the table's trigger slows down commits, and %s. Its owner can run: %s;"
-        pause = 1
-        while True:
-            try:
-                if await self._table.drop_trigger():
-                    log.info("dropped the table's trigger, which is no longer needed")
-                return
-            except psycopg.errors.InsufficientPrivilege:
-                log.warning(advice, "the relay may not drop it", self._table.drop_trigger_statement)
-                return
-            except (psycopg.errors.LockNotAvailable, psycopg.errors.QueryCanceled):
-                log.warning(advice, "the table is too busy to drop it now", self._table.drop_trigger_statement)
-            await asyncio.sleep(pause)
-            pause *= 4
 
     async def _drain(self, to: Destination) -> None:
         limit, pause, reported = Limit.BATCH, FIRST_PAUSE, ""

@@ -84,7 +84,7 @@ def in_terms_of_rows(error: HoldfastError) -> HoldfastError:
             return errors.AuthFailed(error.message)
         if "deliver_at" in error.message:  # The table has no such column.
             return errors.InvalidArgument("the delay exceeds the queue's max_delay")
-        if error.element in ("dedup_id", "max_total_bytes"):  # The cluster's level or a budget is at fault.
+        if error.element == "max_total_bytes":  # A budget is at fault, and not the row.
             return errors.Conflict(error.message)
     return error
 

@@ -116,21 +116,12 @@ class Table:
         self._connection = connection
         self._name = sql.Identifier(*name).as_string()
         self._destinations = " UNION ALL ".join(self._fill(NAMES, kind) for kind in WAITING)
-        self.drop_trigger_statement = f"DROP TRIGGER IF EXISTS wake_relay ON {self._name}"
 
     def _fill(self, query: str, kind: str = "queue") -> str:
         return query.format(table=self._name, absent=ABSENT_COLUMNS, kind=kind, waiting=WAITING[kind])
 
     async def _query(self, query: str, parameters: Any) -> list[tuple[Any, ...]]:
         return await transact(self._connection, self._fill(query), parameters)
-
-    async def drop_trigger(self) -> bool:
-        """Returns whether the table had one. Inserts wait behind the request for the lock, so it gives up soon."""
-        query = "SELECT 1 FROM pg_trigger WHERE tgrelid = to_regclass(%s) AND tgname = 'wake_relay'"
-        if not await self._query(query, [self._name]):
-            return False
-        await transact(self._connection, f"SET LOCAL lock_timeout = '500ms'; {self.drop_trigger_statement}")
-        return True
 
     async def destinations(self) -> set[Destination]:
         """The queues and topics for which rows wait."""

@@ -7,6 +7,7 @@ from functools import partial
 
 import common
 import holdfast_client as holdfast
+from holdfast_client._plan import awaitable
 from common import emit, message_arguments, ms, outgoing
 
 clients = common.Clients(holdfast.AsyncClient)
@@ -91,6 +92,8 @@ async def run(command):
             await client.topic(command["topic"]).publish(**message_arguments(command["message"]))
         case "prepare":
             await client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
+        case "request":
+            await awaitable(common.request)(client.ops, command)
         case "operation":
             await common.operation(client, command)
         case "check":

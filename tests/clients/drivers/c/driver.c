@@ -237,6 +237,8 @@ static json_t *call(const char *name, const json_t *command,
     if (strcmp(name, "create") == 0 || strcmp(name, "ensure") == 0 ||
         strcmp(name, "set") == 0) {
         configure(name, command, error);
+    } else if (strcmp(name, "request") == 0) {
+        request_run(client, command, error);
     } else if (strcmp(name, "operation") == 0) {
         operation_run(client, command, error);
     } else if (strcmp(name, "publish") == 0) {

@@ -55,6 +55,11 @@ json_t *jobs_cancel(struct hf_client *client, const json_t *command,
 void operation_run(struct hf_client *client, const json_t *command,
                    struct hf_error *error);
 
+/* ---- request.c ---- */
+
+void request_run(struct hf_client *client, const json_t *command,
+                 struct hf_error *error);
+
 /* ---- worker.c ---- */
 
 void worker_start(struct hf_client *client, const json_t *command);

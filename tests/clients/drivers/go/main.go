@@ -141,6 +141,8 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 			bodies = append(bodies, hex.EncodeToString(m.Body))
 		}
 		result["bodies"] = bodies
+	case "request":
+		err = sendPacked(ctx, d.client.Ops, c.Op, c.Packed)
 	case "operation":
 		err = operation(ctx, d.client.Ops, c.Op, c.Fields)
 	case "flood":

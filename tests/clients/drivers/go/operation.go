@@ -10,13 +10,33 @@ import (
 	"holdfast.example/proto/go/wire"
 )
 
-// operation calls the method of Ops that has the name of a protocol operation.
-func operation(ctx context.Context, ops holdfast.Ops, name string, fields object) error {
+// methodOf returns the method of Ops that has the name of a protocol operation.
+func methodOf(ops holdfast.Ops, name string) reflect.Value {
 	var methodName string
 	for _, word := range strings.Split(name, "_") {
 		methodName += strings.ToUpper(word[:1]) + word[1:]
 	}
-	method := reflect.ValueOf(ops).MethodByName(methodName)
+	return reflect.ValueOf(ops).MethodByName(methodName)
+}
+
+func invoke(ctx context.Context, method, request reflect.Value) error {
+	results := method.Call([]reflect.Value{reflect.ValueOf(ctx), request})
+	err, _ := results[len(results)-1].Interface().(error)
+	return err
+}
+
+// sendPacked calls an operation with the fields that are given as msgpack in hex.
+func sendPacked(ctx context.Context, ops holdfast.Ops, name, packed string) error {
+	method := methodOf(ops, name)
+	request := reflect.New(method.Type().In(1))
+	if err := wire.Decode(must(hex.DecodeString(packed)), request.Interface().(wire.Record)); err != nil {
+		return err
+	}
+	return invoke(ctx, method, request.Elem())
+}
+
+func operation(ctx context.Context, ops holdfast.Ops, name string, fields object) error {
+	method := methodOf(ops, name)
 	request := reflect.New(method.Type().In(1)).Elem()
 	for key, value := range fields {
 		field := request.FieldByNameFunc(func(each string) bool { return strings.EqualFold(each, key) })
@@ -32,7 +52,5 @@ func operation(ctx context.Context, ops holdfast.Ops, name string, fields object
 		}
 		field.Set(reflect.ValueOf(value).Convert(field.Type()))
 	}
-	results := method.Call([]reflect.Value{reflect.ValueOf(ctx), request})
-	err, _ := results[len(results)-1].Interface().(error)
-	return err
+	return invoke(ctx, method, request)
 }

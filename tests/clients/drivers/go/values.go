@@ -19,6 +19,7 @@ func (m millis) duration() time.Duration { return time.Duration(m) * time.Millis
 
 type command struct {
 	Op     string
+	Packed string
 	Fields object
 
 	ID, Lanes, Count, Concurrency, Ahead, N                     int

@@ -160,6 +160,7 @@ public final class Driver {
                         .check(Values.text(c, "filter"), Values.number(c, "max"), Values.millis(c, "wait_ms"));
                 return Map.of("bodies", due.stream().map(m -> HexFormat.of().formatHex(m.body())).toList());
             }
+            case "request" -> Operation.sendPacked(client.ops(), Values.text(c, "op"), Values.text(c, "packed"));
             case "operation" -> Operation.call(client.ops(), Values.text(c, "op"), c.getAsJsonObject("fields"));
             case "flood" -> {
                 return Map.of("errors", flood(queue, Values.number(c, "lanes"), Values.number(c, "count")));

@@ -1,6 +1,10 @@
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import example.holdfast.Ops;
+import example.holdfast.wire.Fields;
+import example.holdfast.wire.Reply;
+import example.holdfast.wire.Wire;
+import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.util.Arrays;
@@ -22,6 +26,19 @@ final class Operation {
         } catch (InvocationTargetException e) {
             throw (RuntimeException) e.getCause();
         } catch (ReflectiveOperationException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** The fields are given as msgpack in hex. */
+    static void sendPacked(Ops ops, String name, String packed) {
+        try {
+            Method method = method(Ops.class, name);
+            var request = (Fields) method.getParameterTypes()[0].getConstructor().newInstance();
+            method.invoke(ops, new Reply(0, Wire.Status.OK, 0, HexFormat.of().parseHex(packed), 0).decode(request));
+        } catch (InvocationTargetException e) {
+            throw (RuntimeException) e.getCause();
+        } catch (ReflectiveOperationException | IOException e) {
             throw new IllegalStateException(e);
         }
     }

@@ -15,6 +15,17 @@ let serving; // It stops its workers on SIGTERM by itself.
 
 const emit = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 const bytes = (hex) => Buffer.from(hex, "hex");
+const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+
+/** Converts fields whose values are [type, value] into the argument of an operation. */
+function untyped(fields) {
+  const convert = { bytes, time: (ms) => new Date(ms), fields: untyped, maps: (items) => items.map(untyped) };
+  const entries = Object.entries(fields).map(([name, [type, value]]) => [
+    camel(name),
+    name !== "receipt" && type in convert ? convert[type](value) : value,
+  ]);
+  return Object.fromEntries(entries);
+}
 
 async function withTracing() {
   const { context, SpanStatusCode, trace } = await import("@opentelemetry/api");
@@ -239,9 +250,10 @@ async function run(command) {
     }
     case "operation": {
       const { session, ...fields } = command.fields;
-      const name = command.op.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-      return void (await client.ops[name]({ ...fields, session: session && bytes(session) }));
+      return void (await client.ops[camel(command.op)]({ ...fields, session: session && bytes(session) }));
     }
+    case "request":
+      return void (await client.ops[camel(command.op)](untyped(command.fields)));
     case "flood":
       return flood(queue, command);
     case "receive": {

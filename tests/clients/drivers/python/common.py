@@ -12,6 +12,8 @@ from dataclasses import astuple
 from datetime import UTC, datetime, timedelta
 
 import holdfast_client as holdfast
+from holdfast_client._core.call import Request
+from holdfast_client._values import unpack
 
 PARSERS = {
     "nil": lambda _: None,
@@ -32,6 +34,11 @@ def emit(**line):
 def operation(client, command):
     fields = {name: bytes.fromhex(value) if name == "session" else value for name, value in command["fields"].items()}
     return getattr(client.ops, command["op"])(**fields)
+
+
+def request(_, command):
+    """A plan like those behind `client.ops`."""
+    yield Request(command["n"], unpack(bytes.fromhex(command["packed"])))
 
 
 def ms(count):

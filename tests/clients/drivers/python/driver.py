@@ -10,6 +10,7 @@ from functools import partial
 
 import common
 import holdfast_client as holdfast
+from holdfast_client._plan import blocking
 from common import emit, message_arguments, ms, outgoing
 
 clients = common.Clients(holdfast.Client)
@@ -86,6 +87,8 @@ def run(command):
             client.topic(command["topic"]).publish(**message_arguments(command["message"]))
         case "prepare":
             client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
+        case "request":
+            blocking(common.request)(client.ops, command)
         case "operation":
             common.operation(client, command)
         case "check":

@@ -67,6 +67,9 @@ final class Call<R extends Fields> {
     private R attempt() {
         byte[] fields = Connection.encode(request);
         Connection connection = connect();
+        if (!refreshLevel(connection, fields)) {
+            return null;
+        }
         if (send && !doubt) {
             connection.sends.check(deadline, caller.timeout());
         }
@@ -104,6 +107,21 @@ final class Call<R extends Fields> {
             if (send) {
                 connection.sends.leave(open, sentAt, reply != null && reply.status() == Status.OK);
             }
+        }
+    }
+
+    /** Returns false if the attempt should begin anew. */
+    private boolean refreshLevel(Connection connection, byte[] fields) {
+        try {
+            connection.refreshLevelFor(request, fields, deadline);
+            return true;
+        } catch (HoldfastException e) {
+            if (Errors.isLost(e)) {
+                pauseBriefly();
+            } else {
+                recover(connection, e);
+            }
+            return false;
         }
     }
 

@@ -21,6 +21,7 @@ import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 
 /** Multiplexes requests over one socket, with one thread that reads and one that writes. */
 final class Connection {
@@ -43,6 +44,7 @@ final class Connection {
 
     private final Socket transport;
     private final AtomicBoolean heard = new AtomicBoolean();
+    private final AtomicLong level = new AtomicLong(1); // the cluster level that the node has last reported
     private final CountDownLatch ended = new CountDownLatch(1);
     private final Map<Long, Pending> pending = new HashMap<>();
     private List<Frame> unwritten = new ArrayList<>();
@@ -85,10 +87,34 @@ final class Connection {
         }
     }
 
+    void noteLevel(Wire.NodeStatusReply status) {
+        level.accumulateAndGet(status.level(), Math::max);
+    }
+
+    /**
+     * Asks for the level again if it is too low for a request, because it may have risen. A new leader may be about to
+     * apply or raise it, so the first question is whether it serves.
+     */
+    void refreshLevelFor(Request<?> request, byte[] fields, long deadline) {
+        if (Levels.check(request.operation(), fields, level.get()) == null) {
+            return;
+        }
+        try {
+            ask(new Wire.NodeStatusRequest().wantReady(true), deadline);
+        } catch (HoldfastException.Unavailable e) {
+            // It serves, but cannot store sends.
+        }
+        noteLevel(ask(new Wire.NodeStatusRequest(), deadline));
+    }
+
     /** Queues a request and returns its id. If this throws, nothing was or will be written. */
     synchronized long start(Request<?> request, byte[] fields, Listener listener) {
         if (failure != null) {
             throw lost();
+        }
+        HoldfastException unsupported = Levels.check(request.operation(), fields, level.get());
+        if (unsupported != null) {
+            throw unsupported;
         }
         boolean longPoll = request instanceof Wire.ReceiveRequest || request instanceof Wire.SubscribeRequest
                 || request instanceof Wire.TopicCheckRequest || request instanceof Wire.JobWaitRequest;
@@ -147,7 +173,9 @@ final class Connection {
 
     /** Makes one attempt at a request. */
     <R extends Fields> R ask(Request<R> request, long deadline) {
-        return decode(new Exchange(request, encode(request)).await(deadline), request.newReply());
+        byte[] fields = encode(request);
+        refreshLevelFor(request, fields, deadline);
+        return decode(new Exchange(request, fields).await(deadline), request.newReply());
     }
 
     synchronized void forget(long id) {

@@ -150,6 +150,7 @@ final class Finder {
             current.close(new IOException("the leader stopped responding"));
         }
         current = connection;
+        connection.noteLevel(status);
         watched.add(connection);
         learnMembers(status);
         endSearch();

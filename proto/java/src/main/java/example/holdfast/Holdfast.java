@@ -174,13 +174,9 @@ public final class Holdfast implements AutoCloseable {
          * exists, the permission to send or receive is enough.
          */
         public void ensure(QueueOptions options) {
-            try {
-                // Workers call this when they start, which they must be able to do in a full cluster.
-                var request = new Wire.QueueCreateRequest().queue(name).attributes(options.values);
-                ops.queueCreate(request.ensure(true).reserve(true));
-            } catch (HoldfastException.QueueExists e) {
-                // Nodes of release 0.3.0 ignore the field.
-            }
+            // Workers call this when they start, which they must be able to do in a full cluster.
+            var request = new Wire.QueueCreateRequest().queue(name).attributes(options.values);
+            ops.queueCreate(request.ensure(true).reserve(true));
         }
 
         /** Changes attributes of the queue. */
@@ -261,7 +257,7 @@ public final class Holdfast implements AutoCloseable {
             var request = new Wire.ModifyRequest().kind(Wire.ModifyKind.CANCEL).id(target.id).key(target.key)
                     .includeReady(chosen.contains(CancelOption.INCLUDE_READY));
             if (chosen.contains(CancelOption.REVOKE)) {
-                request.revoke(true).includeReturned(true);
+                request.revoke(true);
             }
             CancelReport report = new CancelReport(0, 0, "");
             for (Wire.ModifyReply page : modify(request)) {
@@ -434,11 +430,6 @@ public final class Holdfast implements AutoCloseable {
          * Use it if several services prepare messages for one topic.
          */
         public List<Wire.Message> check(String filter, int max, Duration wait) {
-            // An older node would ignore the filter.
-            if (filter != null && !filter.isEmpty() && ops.nodeStatus(new Wire.NodeStatusRequest()).level() < 5) {
-                throw Errors.of(Wire.Status.UNSUPPORTED,
-                        "the filter of a check needs cluster level 5: upgrade all nodes");
-            }
             var request = new Wire.TopicCheckRequest().topic(name).filter(filter);
             return ops.topicCheck(request.max(max).waitTime(wait)).messages();
         }

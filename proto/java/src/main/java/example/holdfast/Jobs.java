@@ -73,8 +73,8 @@ final class Jobs {
     }
 
     /**
-     * Followers take no place, so that free slots are filled from other groups. The second bound is for nodes that do
-     * not limit runs.
+     * Followers take no place, so that free slots are filled from other groups. The second bound limits how many
+     * it holds in all.
      */
     synchronized int freePlaces() {
         int capacity = options.concurrency() + (prefetch ? options.ahead() : 0);

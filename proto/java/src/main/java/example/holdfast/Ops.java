@@ -369,7 +369,7 @@ public final class Ops {
     /**
      * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both filter and
      * where. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a
-     * filter. Below cluster level 7, it has at most 256 in all.
+     * filter.
      */
     public Wire.ExistedReply topicSubscribe(Wire.TopicSubscribeRequest request) {
         return caller.call(request);
@@ -684,10 +684,10 @@ public final class Ops {
 
     /**
      * List the dead letters of a queue, or count them by error. They are its parked messages, and the messages
-     * in its dead-letter queue that came from it. Errors are grouped by the line that names the exception;
-     * from cluster level 7 on, without the numbers, ids and addresses in it. One request visits at most 16384
-     * messages, so a page may be empty although it has a cursor. A message that moves between two requests may
-     * appear twice or not at all.
+     * in its dead-letter queue that came from it. Errors are grouped by the line that names the exception,
+     * without the numbers, ids and addresses in it. One request visits at most 16384 messages, so a page may
+     * be empty although it has a cursor. A message that moves between two requests may appear twice or not at
+     * all.
      */
     public Wire.FailedListReply failedList(Wire.FailedListRequest request) {
         return caller.call(request);
@@ -696,10 +696,9 @@ public final class Ops {
     /**
      * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at
      * 0. Select them with one of entries, error_id, last_error and all. tag, key and group select by
-     * themselves, or narrow any of these but entries. They need cluster level 10, and a leader of an older
-     * release ignores them. A message stays where it is if a consumer holds it, if the queue rejects it, or if
-     * another message holds its dedup id under until_done. While the response has a cursor, repeat the request
-     * with it.
+     * themselves, or narrow any of these but entries. A message stays where it is if a consumer holds it, if
+     * the queue rejects it, or if another message holds its dedup id under until_done. While the response has
+     * a cursor, repeat the request with it.
      */
     public Wire.FailedReply failedRetry(Wire.FailedRetryRequest request) {
         return caller.call(request);
@@ -856,8 +855,7 @@ public final class Ops {
 
     /**
      * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts are
-     * cancelled in steps after the response; below cluster level 8, dead parts stay where they are. Fails with
-     * BundleEnded if the bundle has finished.
+     * cancelled in steps after the response. Fails with BundleEnded if the bundle has finished.
      */
     public Wire.BundleReply bundleCancel(Wire.BundleCancelRequest request) {
         return caller.call(request);

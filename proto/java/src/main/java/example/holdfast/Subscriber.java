@@ -18,8 +18,6 @@ final class Subscriber {
     private final Jobs jobs;
     /** Identifies the first delivery that has not arrived. Its second half counts the deliveries. */
     private final ByteBuffer attempt = ByteBuffer.wrap(Session.randomId());
-    /** The leader is of release 0.5.0 or earlier, and reports no cancels. */
-    private boolean needsCredit;
     /** The leader has not confirmed the end of the last subscription, so a delivery may be lost. */
     private volatile boolean unconfirmed;
 
@@ -38,14 +36,10 @@ final class Subscriber {
             HoldfastException error = subscription.run();
             if (subscription.begun) {
                 started = true;
-                needsCredit = false;
                 backoff = new Backoff();
             }
             long pause = subscription.begun ? 0 : Time.TICK;
-            if (!needsCredit && Errors.has(error, Status.INVALID_ARGUMENT)
-                    && error.detail().element().equals("credit")) {
-                needsCredit = true;
-            } else if (error != null && !jobs.isStopping() && !Errors.isLost(error) && !Errors.leaderIsGone(error)) {
+            if (error != null && !jobs.isStopping() && !Errors.isLost(error) && !Errors.leaderIsGone(error)) {
                 if (!started && !Errors.isRetriable(error)) {
                     throw error;
                 }
@@ -84,11 +78,14 @@ final class Subscriber {
 
         /** Returns why the subscription ended, or null. */
         HoldfastException run() {
-            jobs.waitUntil(() -> jobs.isStopping() || maySubscribe(), Time.FOREVER);
+            // A lost delivery may need the places of the open offers.
+            jobs.waitUntil(() -> jobs.isStopping() || !jobs.credit.hasOpenOffers(), Time.FOREVER);
             try {
                 if (!jobs.isStopping()) {
                     connection = caller.finder().leader(caller.deadline(), jobs::isStopping);
-                    feed();
+                    if (refreshLevel()) {
+                        feed();
+                    }
                 }
             } catch (HoldfastException e) {
                 if (Errors.leaderIsGone(e) && !jobs.isStopping()) {
@@ -105,9 +102,11 @@ final class Subscriber {
         void runWithoutCredit() {
             try {
                 connection = caller.finder().leader(Time.now() + 20 * Time.TICK);
-                synchronized (jobs) {
-                    stream();
-                    jobs.credit.end();
+                if (refreshLevel()) {
+                    synchronized (jobs) {
+                        stream();
+                        jobs.credit.end();
+                    }
                 }
             } catch (HoldfastException e) {
                 unconfirmed = isTemporary(e);
@@ -117,9 +116,19 @@ final class Subscriber {
             }
         }
 
-        /** A lost delivery may need the places of the open offers. */
-        private boolean maySubscribe() {
-            return !jobs.credit.hasOpenOffers() && (!needsCredit || jobs.freePlaces() > 0);
+        /** Returns false after an error. It waits for replies, so the monitor of the jobs must be free. */
+        private boolean refreshLevel() {
+            try {
+                var request = request();
+                connection.refreshLevelFor(request, Connection.encode(request), caller.deadline());
+                return true;
+            } catch (HoldfastException.Timeout e) {
+                connection.close(e);
+                error = connection.lost();
+            } catch (HoldfastException e) {
+                error = e;
+            }
+            return false;
         }
 
         private void feed() {
@@ -127,9 +136,7 @@ final class Subscriber {
                 // All free places are at least the credit that a lost subscription had left, which a repeat needs.
                 jobs.credit.unused = jobs.missingCredit();
                 try {
-                    if (jobs.credit.unused > 0 || !needsCredit) { // a suspect may have taken its turn meanwhile
-                        stream();
-                    }
+                    stream();
                 } finally {
                     jobs.credit.end();
                     jobs.notifyAll();
@@ -137,12 +144,15 @@ final class Subscriber {
             }
         }
 
-        private void stream() {
-            var request = new Wire.SubscribeRequest().queue(options.queue()).credit(jobs.credit.unused)
-                    .reportCancels(true)
+        private Wire.SubscribeRequest request() {
+            return new Wire.SubscribeRequest().queue(options.queue()).reportCancels(true)
                     .filter(options.filter()).attempt(attempt.array()).isolate(options.isolateSuspects())
                     .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(Jobs.USUAL_RUN, 1 + options.ahead())))
                     .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
+        }
+
+        private void stream() {
+            var request = request().credit(jobs.credit.unused);
             long id = connection.start(request, Connection.encode(request), this);
             unconfirmed = true;
             while (!ended && jobs.mayReceive()) {

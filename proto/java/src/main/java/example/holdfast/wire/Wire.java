@@ -1805,7 +1805,7 @@ public final class Wire {
         public QueueListRequest limit(long value) { limit = value; return this; }
 
         String id;
-        /** Only the queue that holds this message; nodes before release 0.3.0 ignore it. Null if absent. */
+        /** Only the queue that holds this message. Null if absent. */
         public String id() { return id; }
         public QueueListRequest id(String value) { id = value; return this; }
 
@@ -2231,10 +2231,7 @@ public final class Wire {
         public SendEntry countedBytes(long value) { countedBytes = value; return this; }
 
         Long partition;
-        /**
-         * For gateways: its partition in a receive with partitioned; absent = 0. Ignored for recurring messages,
-         * and by topics below cluster level 6.
-         */
+        /** For gateways: its partition in a receive with partitioned; absent = 0. Ignored for recurring messages. */
         public long partition() { return partition == null ? 0 : partition; }
         public SendEntry partition(long value) { partition = value; return this; }
 
@@ -2568,10 +2565,7 @@ public final class Wire {
         public SettleEntry delay(Duration value) { delay = value; return this; }
 
         String reason;
-        /**
-         * Why the message failed; a longer string loses its middle. Only for fail, reject and park, and from
-         * cluster level 5 on for release.
-         */
+        /** Why the message failed; a longer string loses its middle. Only for release, fail, reject and park. */
         public String reason() { return reason == null ? "" : reason; }
         public SettleEntry reason(String value) { reason = value; return this; }
 
@@ -2581,26 +2575,17 @@ public final class Wire {
         public SettleEntry rank(Long value) { rank = value; return this; }
 
         byte[] result;
-        /**
-         * The job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below
-         * cluster level 7.
-         */
+        /** The job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. */
         public byte[] result() { return result == null ? new byte[0] : result; }
         public SettleEntry result(byte[] value) { result = value; return this; }
 
         String progress;
-        /**
-         * A short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend.
-         * Ignored below cluster level 7.
-         */
+        /** A short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. */
         public String progress() { return progress == null ? "" : progress; }
         public SettleEntry progress(String value) { progress = value; return this; }
 
         Long means;
-        /**
-         * The ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored
-         * below cluster level 8.
-         */
+        /** The ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. */
         public AckMeaning means() { return AckMeaning.of(means == null ? 0 : means); }
         public SettleEntry means(AckMeaning value) { means = value.number(); return this; }
 
@@ -2804,15 +2789,12 @@ public final class Wire {
         public PeekRequest to(Instant value) { to = value; return this; }
 
         Boolean retry;
-        /** Scheduled messages only: list only those that wait for a retry; needs cluster level 5. */
+        /** Scheduled messages only: list only those that wait for a retry. */
         public boolean retry() { return retry == null ? false : retry; }
         public PeekRequest retry(boolean value) { retry = value; return this; }
 
         String group;
-        /**
-         * Only the messages of this group. A page can then be empty although it has a cursor. Nodes before release
-         * 0.9.0 ignore it.
-         */
+        /** Only the messages of this group. A page can then be empty although it has a cursor. */
         public String group() { return group == null ? "" : group; }
         public PeekRequest group(String value) { group = value; return this; }
 
@@ -2934,10 +2916,7 @@ public final class Wire {
         public ModifyRequest includeReady(boolean value) { includeReady = value; return this; }
 
         Boolean revoke;
-        /**
-         * Cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies
-         * include_returned.
-         */
+        /** Cancel only: also leased messages; their receipts become stale. It implies include_returned. */
         public boolean revoke() { return revoke == null ? false : revoke; }
         public ModifyRequest revoke(boolean value) { revoke = value; return this; }
 
@@ -2970,7 +2949,6 @@ public final class Wire {
         /**
          * Cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five
          * minutes after a success, a repeat with the same value changes nothing and gets the same response.
-         * Ignored below cluster level 6.
          */
         public byte[] attempt() { return attempt == null ? new byte[0] : attempt; }
         public ModifyRequest attempt(byte[] value) { attempt = value; return this; }
@@ -3541,12 +3519,12 @@ public final class Wire {
         public SubscribeRequest pushVersion(long value) { pushVersion = value; return this; }
 
         Boolean isolate;
-        /** As in RECEIVE; ignored below cluster level 5. */
+        /** As in RECEIVE. */
         public boolean isolate() { return isolate == null ? false : isolate; }
         public SubscribeRequest isolate(boolean value) { isolate = value; return this; }
 
         Long maxRun;
-        /** As in RECEIVE; ignored below cluster level 5. */
+        /** As in RECEIVE. */
         public long maxRun() { return maxRun == null ? 0 : maxRun; }
         public SubscribeRequest maxRun(long value) { maxRun = value; return this; }
 
@@ -4538,8 +4516,8 @@ public final class Wire {
 
         SendEntry template;
         /**
-         * The message to send, without delay and dedup_id. From cluster level 2 on, its deliver_at is the earliest
-         * firing and the origin of every. Null if absent.
+         * The message to send, without delay and dedup_id. Its deliver_at is the earliest firing and the origin of
+         * every. Null if absent.
          */
         public SendEntry template() { return template; }
         public RecurSetRequest template(SendEntry value) { template = value; return this; }
@@ -4677,7 +4655,7 @@ public final class Wire {
         public RecurListRequest limit(long value) { limit = value; return this; }
 
         String key;
-        /** Only the rule with this key. Nodes before release 0.9.0 ignore it. */
+        /** Only the rule with this key. */
         public String key() { return key == null ? "" : key; }
         public RecurListRequest key(String value) { key = value; return this; }
 
@@ -5227,7 +5205,7 @@ public final class Wire {
         public GrantSetRequest scope(String value) { scope = value; return this; }
 
         Long rights;
-        /** Sum of the permissions; 0 removes the grant. schedule and backup need cluster level 5, and view level 9. */
+        /** Sum of the permissions; 0 removes the grant. */
         public long rights() { return rights == null ? 0 : rights; }
         public GrantSetRequest rights(long value) { rights = value; return this; }
 
@@ -5798,7 +5776,7 @@ public final class Wire {
         public TopicPrepareRequest sequence(long value) { sequence = value; return this; }
 
         String checker;
-        /** For gateways: who is to answer its checks. Ignored below cluster level 6. */
+        /** For gateways: who is to answer its checks. */
         public String checker() { return checker == null ? "" : checker; }
         public TopicPrepareRequest checker(String value) { checker = value; return this; }
 
@@ -5808,12 +5786,12 @@ public final class Wire {
         public TopicPrepareRequest history(boolean value) { history = value; return this; }
 
         Boolean reserve;
-        /** For workers: use the reserve of a full cluster or budget. Ignored below cluster level 8. */
+        /** For workers: use the reserve of a full cluster or budget. */
         public boolean reserve() { return reserve == null ? false : reserve; }
         public TopicPrepareRequest reserve(boolean value) { reserve = value; return this; }
 
         Boolean overfill;
-        /** For workers: exceed max_messages and max_bytes of a full subscriber. Ignored below cluster level 8. */
+        /** For workers: exceed max_messages and max_bytes of a full subscriber. */
         public boolean overfill() { return overfill == null ? false : overfill; }
         public TopicPrepareRequest overfill(boolean value) { overfill = value; return this; }
 
@@ -5920,10 +5898,7 @@ public final class Wire {
         public TopicCheckRequest filter(String value) { filter = value; return this; }
 
         String checker;
-        /**
-         * For gateways: take only the messages that were prepared with this checker. Ignored below cluster level
-         * 6.
-         */
+        /** For gateways: take only the messages that were prepared with this checker. */
         public String checker() { return checker == null ? "" : checker; }
         public TopicCheckRequest checker(String value) { checker = value; return this; }
 
@@ -6277,7 +6252,7 @@ public final class Wire {
         public FailedListRequest limit(long value) { limit = value; return this; }
 
         Boolean partial;
-        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        /** With last_error: also those whose error contains it. */
         public boolean partial() { return partial == null ? false : partial; }
         public FailedListRequest partial(boolean value) { partial = value; return this; }
 
@@ -6387,7 +6362,7 @@ public final class Wire {
         public FailedRetryRequest cursor(byte[] value) { cursor = value; return this; }
 
         Boolean partial;
-        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        /** With last_error: also those whose error contains it. */
         public boolean partial() { return partial == null ? false : partial; }
         public FailedRetryRequest partial(boolean value) { partial = value; return this; }
 
@@ -6477,7 +6452,7 @@ public final class Wire {
         public FailedDeleteRequest cursor(byte[] value) { cursor = value; return this; }
 
         Boolean partial;
-        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        /** With last_error: also those whose error contains it. */
         public boolean partial() { return partial == null ? false : partial; }
         public FailedDeleteRequest partial(boolean value) { partial = value; return this; }
 
@@ -6697,7 +6672,7 @@ public final class Wire {
         public RetryingListRequest limit(long value) { limit = value; return this; }
 
         Boolean partial;
-        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        /** With last_error: also those whose error contains it. */
         public boolean partial() { return partial == null ? false : partial; }
         public RetryingListRequest partial(boolean value) { partial = value; return this; }
 
@@ -7314,8 +7289,7 @@ public final class Wire {
         Long onDead;
         /**
          * 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part
-         * must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs
-         * cluster level 8.
+         * must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1.
          */
         public BundleOnDead onDead() { return BundleOnDead.of(onDead == null ? 1L : onDead); }
         public BundleOpenRequest onDead(BundleOnDead value) { onDead = value.number(); return this; }
@@ -7326,7 +7300,7 @@ public final class Wire {
         public BundleOpenRequest closeWithin(Duration value) { closeWithin = value; return this; }
 
         Boolean reserve;
-        /** For workers: use the reserve of a full cluster or budget. Ignored below cluster level 8. */
+        /** For workers: use the reserve of a full cluster or budget. */
         public boolean reserve() { return reserve == null ? false : reserve; }
         public BundleOpenRequest reserve(boolean value) { reserve = value; return this; }
 
@@ -7379,7 +7353,7 @@ public final class Wire {
         public BundleCloseRequest finalJob(SendEntry value) { finalJob = value; return this; }
 
         Boolean reserve;
-        /** For workers: use the reserve of a full cluster or budget. Ignored below cluster level 8. */
+        /** For workers: use the reserve of a full cluster or budget. */
         public boolean reserve() { return reserve == null ? false : reserve; }
         public BundleCloseRequest reserve(boolean value) { reserve = value; return this; }
 
@@ -7509,7 +7483,7 @@ public final class Wire {
         public BundleListRequest limit(long value) { limit = value; return this; }
 
         Boolean stuck;
-        /** List only the bundles that are stuck. It finds none below cluster level 8. */
+        /** List only the bundles that are stuck. */
         public boolean stuck() { return stuck == null ? false : stuck; }
         public BundleListRequest stuck(boolean value) { stuck = value; return this; }
 
@@ -7650,8 +7624,19 @@ public final class Wire {
         public long clusterId() { return clusterId == null ? 0 : clusterId; }
         public HelloReply clusterId(long value) { clusterId = value; return this; }
 
+        Long level;
+        /** As in NODE_STATUS; absent if the node is of release 0.9.0. */
+        public long level() { return level == null ? 0 : level; }
+        public HelloReply level(long value) { level = value; return this; }
+
+        Long levelHighest;
+        /** As in NODE_STATUS; absent if the node is of release 0.9.0. */
+        public long levelHighest() { return levelHighest == null ? 0 : levelHighest; }
+        public HelloReply levelHighest(long value) { levelHighest = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {version, server, node, leader, leaderId, term, frameBytesMax, auth, clusterId});
+            out.begin(new Object[] {version, server, node, leader, leaderId, term, frameBytesMax, auth, clusterId,
+                level, levelHighest});
             out.unsigned(64, version);
             out.text(65, server);
             out.unsigned(35, node);
@@ -7661,6 +7646,8 @@ public final class Wire {
             out.unsigned(67, frameBytesMax);
             out.text(167, auth);
             out.unsigned(211, clusterId);
+            out.unsigned(220, level);
+            out.unsigned(221, levelHighest);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7674,6 +7661,8 @@ public final class Wire {
                 case 67 -> frameBytesMax = in.unsigned();
                 case 167 -> auth = in.text();
                 case 211 -> clusterId = in.unsigned();
+                case 220 -> level = in.unsigned();
+                case 221 -> levelHighest = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -7707,10 +7696,7 @@ public final class Wire {
         public Member match(long value) { match = value; return this; }
 
         Boolean reachable;
-        /**
-         * The member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only
-         * the leader reports it.
-         */
+        /** The member is up, and neither stuck nor catching up, as far as this node knows. */
         public boolean reachable() { return reachable == null ? false : reachable; }
         public Member reachable(boolean value) { reachable = value; return this; }
 
@@ -7724,9 +7710,9 @@ public final class Wire {
 
         Long security;
         /**
-         * Of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires
-         * TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a
-         * restart would leave it with a certificate that cannot be used.
+         * Of a running member, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client
+         * certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it
+         * with a certificate that cannot be used.
          */
         public long security() { return security == null ? 0 : security; }
         public Member security(long value) { security = value; return this; }
@@ -8552,7 +8538,7 @@ public final class Wire {
         public QueueInfo labels(Map<String, Object> value) { labels = value; return this; }
 
         Instant createdAt;
-        /** Unix ms when it was created; 0 or absent if that was before cluster level 2. Null if absent. */
+        /** Unix ms when it was created; 0 or absent = unknown. Null if absent. */
         public Instant createdAt() { return createdAt; }
         public QueueInfo createdAt(Instant value) { createdAt = value; return this; }
 
@@ -9404,7 +9390,7 @@ public final class Wire {
         public Message notice(Map<String, Object> value) { notice = value; return this; }
 
         Instant redrivenAt;
-        /** Unix ms of its last redrive; 0 = never, or before cluster level 4. Null if absent. */
+        /** Unix ms of its last redrive; 0 = never, or unknown. Null if absent. */
         public Instant redrivenAt() { return redrivenAt; }
         public Message redrivenAt(Instant value) { redrivenAt = value; return this; }
 
