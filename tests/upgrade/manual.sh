@@ -55,7 +55,7 @@ type_lines()
     done 3< <(lines "$2" | sed -n "${3:-1,99}p")
 }
 system_path=$PATH
-upgrade=1 raise=2 back=3
+upgrade=2 raise=3 back=5
 [ "$(lines $upgrade | wc -l):$(lines $raise):$(lines $back | wc -l)" = "5:holdfast cluster upgrade:4" ] ||
     die "the section has other groups of commands than this test knows"
 

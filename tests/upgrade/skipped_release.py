@@ -50,7 +50,7 @@ class Skipped(unittest.TestCase):
     def test_a_majority_raises_the_level_and_the_last_node_follows(self) -> None:
         *new, old = self.cluster.nodes
         self.cluster.restart(new, CORRECTED)
-        tool("queue set q max_crashes=3")
+        tool(f"queue set q max_crashes=3 --cluster {new[0].address},{new[1].address}")
         self.await_rejection(new[0], old)
         self.cluster.restart([old], CORRECTED)
         self.cluster.check_digests()

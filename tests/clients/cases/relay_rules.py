@@ -110,7 +110,7 @@ def try_every_pair(t: Context, mixes: Sequence[Node]) -> None:
         t.cluster.lead(leading)
         t.cluster.call("QUEUE_LIST")  # This waits until the leader serves.
         for number, follower in nodes.items():
-            if number == leading or (follower.old and leader.old):
+            if number == leading:
                 continue
             for client, queue in zip(follower.clients(), names, strict=False):
                 passed = try_to_create(t.cluster.direct[number][1], client, contexts[client.certificate], queue)
