@@ -646,7 +646,7 @@ static const struct tool_flag freeze_flags[] = {
 };
 
 static const struct tool_flag queue_pause_flags[] = {
-    {"mode", "MODE", false, "what to pause: receive, send or both (default: both)"},
+    {"mode", "MODE", false, "what to pause: receive, send or both (default: receive)"},
     {"until", "TIME", false, "resume automatically at this time"},
     {"reason", "TEXT", false, "a note that is shown with the queue"},
     {NULL, NULL, false, NULL},
@@ -828,10 +828,10 @@ const struct tool_command tool_commands[] = {
      "redrive, so it continues after this command exits. Follow it with 'redrive "
      "status'.",
      queue_move_flags, tool_queue_move},
-    {"queue pause", "QUEUE", 1, 1, "pause sending, receiving or both",
-     "Without --mode, this also stops your producers: sends fail with Paused, and recurring "
-     "rules skip their firings. To stop only the deliveries, use --mode receive. Receives then "
-     "behave as if the queue were empty. Existing leases are not affected.",
+    {"queue pause", "QUEUE", 1, 1, "pause a queue's deliveries, its sends or both",
+     "By default, only the deliveries stop: receives behave as if the queue were empty, and "
+     "producers can still send. Existing leases are not affected. With --mode send or both, "
+     "sends fail with Paused, and so do publishes that the queue would get.",
      queue_pause_flags, tool_queue_pause},
     {"queue resume", "QUEUE", 1, 1, "resume a paused queue", NULL, NULL, tool_queue_resume},
     {"queue freeze", "QUEUE", 1, 1, "stop all requests and timers of a queue",
@@ -1272,7 +1272,8 @@ const struct tool_command tool_commands[] = {
      NULL, tool_connection_list},
     {"connection close", "ID", 1, 1, "close a client connection",
      "ID is the first column of 'connection list'. Most clients reconnect "
-     "immediately. To keep a client out, pause its queue or disable its user.",
+     "immediately. To keep a client out, disable its user, or pause its queue with "
+     "--mode both.",
      NULL, tool_connection_close},
     GENERATED_CONNECTION_COMMANDS
     {"cluster status", "", 0, 0, "show the role and health of every node",

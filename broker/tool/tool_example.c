@@ -16,7 +16,7 @@ static const char *const examples[] = {
     "holdfast queue groups mail",
     "holdfast queue purge mail --state parked",
     "holdfast queue move mail mail-v2 --wait 1m",
-    "holdfast queue pause mail --mode receive --reason 'database upgrade'",
+    "holdfast queue pause mail --reason 'database upgrade'",
     "holdfast queue resume mail",
     "holdfast queue freeze mail --reason 'incident 42'",
     "holdfast queue thaw mail",

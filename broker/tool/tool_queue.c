@@ -672,7 +672,6 @@ int tool_queue_pause(struct tool *t)
     struct hf_pause pause = {.has_until = 0};
     int mode = HF_PAUSE_RECEIVE;
     bool has_until;
-    int rc;
 
     if (!tool_flag_time(t, "until", &has_until, &pause.until_ms)) {
         return TOOL_USAGE;
@@ -690,16 +689,7 @@ int tool_queue_pause(struct tool *t)
     }
     pause.has_until = has_until;
     pause.reason = hf_text(tool_flag(t, "reason"));
-    rc = pause_queue(t, name == NULL ? HF_PAUSE_BOTH : mode, &pause);
-    if (rc == TOOL_DONE && name == NULL) {
-        (void)fflush(stdout); /* a failed write shows in ferror at the end */
-        format_print(stderr,
-                     "holdfast: queue pause: sends to %s are now rejected too, and its recurring "
-                     "rules skip their firings: to stop only the deliveries, run this command "
-                     "again with --mode receive\n",
-                     t->words[0]);
-    }
-    return rc;
+    return pause_queue(t, mode, &pause);
 }
 
 int tool_queue_resume(struct tool *t)

@@ -199,7 +199,7 @@ class Stalls(Scene):
 
     def test_a_pause_is_forgotten(self) -> None:
         self.start_load()
-        holdfast("queue pause mail")
+        holdfast("queue pause mail --mode both")
         self.await_sample("holdfast_rejected_messages_total")
         self.watch(20 * MINUTE, 15)
         self.fires("HoldfastMessagesRejected", queue="mail", cause="Paused")
@@ -208,7 +208,7 @@ class Stalls(Scene):
 
     def test_a_pause_of_the_deliveries_is_forgotten(self) -> None:
         self.recording.step = 60
-        holdfast("queue pause mail --mode receive", "send mail job")
+        holdfast("queue pause mail", "send mail job")
         self.watch(65 * MINUTE, 3)
         self.fires("HoldfastQueuePaused", queue="mail")
         holdfast("queue resume mail", "receive mail --ack")
@@ -698,7 +698,7 @@ class Routine(Scene):
     def test_a_planned_pause_of_five_minutes(self) -> None:
         self.recording.step = 15
         self.start_load()
-        holdfast("queue pause mail")
+        holdfast("queue pause mail --mode both")
         self.await_sample("holdfast_rejected_messages_total")
         self.watch(5 * MINUTE, 4)
         holdfast("queue resume mail")

@@ -314,7 +314,7 @@ class Recover(Site):
         self.begin("queue create dead", "queue create q dead_letter=dead rate=5 retain_acked=1h", "topic create t")
         for line in "topic subscribe t q", "publish t a", "receive q --ack", "send q b", "recur set q k x --every 1h":
             tool(line)
-        tool("queue pause q --reason repair")
+        tool("queue pause q --mode both --reason repair")
         (before,) = rows("queue show q")
         recover = self.mistake("queue delete q --force")
         tool("publish t --lines", input="1\n2\n3\n")

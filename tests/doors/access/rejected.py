@@ -46,7 +46,7 @@ class Rejected(Case):
             for number, (messages, send) in enumerate(sends):
                 with self.subTest(cause=cause, send=number):
                     self.assert_counts(f'queue="{queue}",cause="{cause}"', messages, send)
-            holdfast("queue", "pause", queue)
+            holdfast("queue", "pause", queue, "--mode", "both")
         tube.close()
 
     def test_a_publish_counts_for_its_topic(self):

@@ -164,12 +164,13 @@ class Failed(unittest.TestCase):
             self.assertEqual(done.returncode, 0)
             self.assertIn(f"'holdfast failed retry {self.q.name} --all --rate 5'", done.stderr)
 
-    def test_a_plain_pause_says_that_it_stops_sends(self):
+    def test_a_plain_pause_stops_only_the_deliveries(self):
         done = holdfast("queue", "pause", self.q.name)
-        self.assertEqual(done.stdout, f"{self.q.name} paused\n")
-        self.assertRegex(done.stderr, "sends .* rejected.*--mode receive")
-        self.assertEqual(holdfast("queue", "pause", self.q.name, "--mode", "receive").stderr, "")
+        self.assertEqual((done.stdout, done.stderr), (f"{self.q.name} paused\n", ""))
         self.q.send()
+        self.assertEqual(root("RECEIVE", queues=[self.q.name], wait=0).get("messages", []), [])
+        [shown] = lines("queue", "show", self.q.name)
+        self.assertEqual((shown["paused"], shown["ready"]), ("receive", 1))
 
     def test_waiting_retries_are_grouped_and_changed_by_a_part_of_their_error(self):
         q = self.q

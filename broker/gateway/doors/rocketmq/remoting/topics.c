@@ -266,7 +266,7 @@ void remoting_create_topic(struct remoting_request *r)
         READ_AND_WRITE) {
         rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
                         "a topic is always readable and writable: use 'holdfast queue "
-                        "pause' on the queues of its groups");
+                        "pause --mode both' on the queues of its groups");
     } else if (read_own_topic(r)) {
         call_expect(&r->c.call,
                     &(struct op_request){.op = OP_TOPIC_SHOW,
