@@ -94,6 +94,7 @@ struct reading {
     struct slice
         last; /* The last unindented line of that exception, or before the trace. */
     struct slice cause;
+    struct error_lines further;
     bool is_python;
     bool after_frame; /* A Python exception follows its frames. */
     bool after_cut;   /* The frames before a Python exception may be missing. */
@@ -102,6 +103,21 @@ struct reading {
     bool knows_cause; /* The list of causes before the trace has ended. */
     bool has_frames;
 };
+
+static void set_exception(struct reading *r, struct slice line)
+{
+    r->exception = line;
+    r->further.count = 0;
+}
+
+/* The clients repeat the first line before the trace, and SQLAlchemy lists the values of its job. */
+static void add_further(struct reading *r, struct slice line)
+{
+    if (!slice_equal(line, r->exception) && !begins_with(line, "[parameters: ")) {
+        r->further.count += r->further.count < ERROR_NAME_LINES;
+        r->further.line[r->further.count - 1] = line;
+    }
+}
 
 static bool take_cause(struct slice *line)
 {
@@ -122,8 +138,9 @@ static void read_python_line(struct reading *r, struct slice line)
     } else if (line.len > 0 && line.data[0] > ' ') {
         if (r->after_frame ||
             (r->after_cut && r->exception.len == 0 && is_exception(line))) {
-            r->exception = line;
+            set_exception(r, line);
         }
+        add_further(r, line);
         r->last = line;
         r->after_frame = false;
     }
@@ -133,9 +150,17 @@ static void read_other_line(struct reading *r, struct slice line)
 {
     if (error_text_begins_trace(line)) {
         r->in_trace = r->has_frames = r->last.len > 0;
-    } else if (!r->in_trace && line.len > 0 && line.data[0] > ' ') {
-        r->exception = is_exception(line) ? line : r->exception;
+        return;
+    }
+    if (!r->in_trace && line.len > 0 && line.data[0] > ' ') {
+        if (is_exception(line)) {
+            set_exception(r, line);
+        }
         r->last = line;
+    }
+    /* Everything before the frames is a part of the message, also if it is indented. */
+    if (!r->has_frames && line.len > 0) {
+        add_further(r, line);
     }
 }
 
@@ -156,7 +181,7 @@ static void read_line(struct reading *r, struct slice line)
     r->knows_cause |= r->cause.len > 0 && !r->has_frames;
     if (!r->is_python && !r->has_frames && begins_python(line)) {
         r->is_python = true;
-        r->exception = (struct slice){0};
+        set_exception(r, (struct slice){0});
     } else if (r->is_python) {
         read_python_line(r, line);
     } else {
@@ -184,7 +209,7 @@ static bool may_be_exception(struct slice line)
 static void read_cut(struct reading *r)
 {
     if (r->is_python) {
-        r->exception = may_be_exception(r->first) ? r->first : (struct slice){0};
+        set_exception(r, may_be_exception(r->first) ? r->first : (struct slice){0});
         r->after_frame = false;
         r->after_cut = true;
     }
@@ -214,7 +239,6 @@ static bool ends_with_output(const struct reading *r)
 
 struct error_name error_name_of(struct slice text)
 {
-    const struct slice mark = slice_of(&ERROR_TEXT_MARK[1], sizeof ERROR_TEXT_MARK - 3);
     struct slice rest = text;
     struct reading r = {0};
     struct error_name name = {0};
@@ -223,7 +247,7 @@ struct error_name error_name_of(struct slice text)
         const struct slice line = error_text_next_line(&rest);
 
         r.first = r.first.data == NULL ? line : r.first;
-        if (!slice_equal(line, mark)) {
+        if (!error_text_is_mark(line)) {
             read_line(&r, line);
         } else if (rest.len > 0) {
             read_cut(&r);
@@ -231,12 +255,13 @@ struct error_name error_name_of(struct slice text)
         }
     }
     if (r.in_trace && !r.is_python && r.exception.len == 0) {
-        r.exception = r.last;
+        set_exception(&r, r.last);
     }
     if (r.exception.len == 0 || (!r.is_python && !r.in_trace)) {
         return (struct error_name){.exception = error_text_line(text)};
     }
     name.exception = r.exception;
+    name.further = r.further;
     if (r.cause.len > 0 && !repeats(r.exception, r.cause)) {
         name.detail = r.cause;
         name.kind = DETAIL_CAUSE;
@@ -261,20 +286,50 @@ static uint32_t write_part(struct slice part, bool masked, uint8_t *at)
     return part.len;
 }
 
-struct slice error_name_write(struct error_name name, bool masked,
-                              uint8_t room[ERROR_NAME_BYTES])
+/* Add a line to the `len` bytes of a name, unless its room is used up. Returns the new length. */
+static uint32_t append(uint8_t room[ERROR_NAME_BYTES], uint32_t len,
+                       enum error_detail kind, struct slice line, bool masked)
 {
     static const char *const joints[] = {[DETAIL_CAUSE] = "; caused by ",
                                          [DETAIL_OUTPUT] = " ... ",
                                          [DETAIL_REST] = " "};
-    uint32_t len = write_part(name.exception, masked, room);
+    const struct slice joint = slice_text(joints[kind]);
 
-    if (name.detail.len > 0) {
-        struct slice detail;
+    line = error_text_head(line, LIMIT_ERROR);
+    if (line.len == 0 || len + joint.len + line.len > ERROR_NAME_BYTES) {
+        return len;
+    }
+    len += write_part(joint, false, room + len);
+    line = slice_of(room + len, write_part(line, masked, room + len));
+    return len + error_text_head(line, DETAIL_BYTES).len;
+}
 
-        len += write_part(slice_text(joints[name.kind]), false, room + len);
-        detail = slice_of(room + len, write_part(name.detail, masked, room + len));
-        len += error_text_head(detail, DETAIL_BYTES).len;
+struct slice error_name_write(const struct error_name *name, bool masked,
+                              uint8_t room[ERROR_NAME_BYTES])
+{
+    const uint32_t len = write_part(name->exception, masked, room);
+
+    return slice_of(room, append(room, len, name->kind, name->detail, masked));
+}
+
+struct slice error_name_write_full(const struct error_name *name, bool masked,
+                                   uint8_t room[ERROR_NAME_BYTES])
+{
+    struct slice before = name->exception;
+    uint32_t len = write_part(before, masked, room);
+
+    /* Any other detail is the last of the further lines. */
+    if (name->kind == DETAIL_CAUSE) {
+        len = append(room, len, DETAIL_CAUSE, name->detail, masked);
+    }
+    for (uint32_t i = 0; i < name->further.count; i++) {
+        const struct slice line = name->further.line[i];
+        const bool continues =
+            ends_with(before, ":") || line.data[0] <= ' ' || before.data[0] <= ' ';
+
+        len = append(room, len, continues ? DETAIL_REST : DETAIL_OUTPUT,
+                     unindented(line), masked);
+        before = line;
     }
     return slice_of(room, len);
 }

@@ -67,6 +67,11 @@ static bool begins_with(struct slice line, const char *start)
     return line.len >= strlen(start) && memcmp(line.data, start, strlen(start)) == 0;
 }
 
+bool error_text_is_mark(struct slice line)
+{
+    return slice_equal(line, slice_of(&ERROR_TEXT_MARK[1], MARK_BYTES - 2));
+}
+
 bool error_text_begins_trace(struct slice line)
 {
     return begins_with(line, "\tat ") || begins_with(line, "    at ") ||
@@ -75,7 +80,6 @@ bool error_text_begins_trace(struct slice line)
 
 struct slice error_text_line(struct slice text)
 {
-    const struct slice mark = slice_of(&ERROR_TEXT_MARK[1], MARK_BYTES - 2);
     struct slice found = slice_text("");
 
     while (text.len > 0) {
@@ -84,7 +88,7 @@ struct slice error_text_line(struct slice text)
         if (found.len > 0 && error_text_begins_trace(line)) {
             break;
         }
-        if (!slice_equal(line, mark)) {
+        if (!error_text_is_mark(line)) {
             found =
                 line.len > 0 && (found.len == 0 || line.data[0] > ' ') ? line : found;
         } else if (text.len > 0 && !begins_with(found, "Traceback ")) {

@@ -21,6 +21,8 @@ struct slice error_text_shorten(struct slice text, uint32_t max, uint8_t *room);
 
 /* Take the next line from *rest, without trailing white space. */
 struct slice error_text_next_line(struct slice *rest);
+/* Whether the line is that of ERROR_TEXT_MARK. */
+bool error_text_is_mark(struct slice line);
 /* Whether the line belongs to a stack trace of Java, JavaScript or Go. */
 bool error_text_begins_trace(struct slice line);
 

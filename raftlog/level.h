@@ -151,7 +151,7 @@
  *      the command QUEUE_PURGE_GROUP
  *      a REPLAY by id takes a message from the history of the group's topic (routing/backfill_copy.h)
  *  11  release 0.10.0:
- *      it decides as level 10
+ *      errors are grouped by all lines of their exception, and selected outside their trace (lease/failed.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

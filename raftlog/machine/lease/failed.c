@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/failed.h"
 
 #include "proto/bytes.h"
+#include "proto/error_search.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -54,14 +55,26 @@ struct slice failed_error_name(const struct machine *m, const struct failed *f,
     if (m->level < LEVEL_ERROR_NAMES) {
         return line_of(m, f->error, masked, room);
     }
-    return f->has_crashed ? slice_text(CRASH_NAME)
-                          : error_name_write(error_name_of(f->error), masked, room);
+    if (f->has_crashed) {
+        return slice_text(CRASH_NAME);
+    }
+    const struct error_name name = error_name_of(f->error);
+
+    return m->level >= LEVEL_FULL_ERROR_NAMES
+               ? error_name_write_full(&name, masked, room)
+               : error_name_write(&name, masked, room);
 }
 
 static bool contains(struct slice text, struct slice part)
 {
     return part.len > 0 && text.len >= part.len &&
            memmem(text.data, text.len, part.data, part.len) != NULL;
+}
+
+static bool mentions(const struct machine *m, struct slice error, struct slice part)
+{
+    return m->level >= LEVEL_FULL_ERROR_NAMES ? error_search_finds(error, part)
+                                              : contains(error, part);
 }
 
 /* From LEVEL_ERROR_NAMES on, an id selects exactly the group that is listed with it. A text also
@@ -77,7 +90,7 @@ static bool has_error(const struct failed_walk *w, const struct failed *f)
     struct slice name;
     uint64_t hash;
 
-    if ((!by_id && filter->error.data == NULL) || contains(f->error, part)) {
+    if ((!by_id && filter->error.data == NULL) || mentions(w->m, f->error, part)) {
         return true;
     }
     hash =

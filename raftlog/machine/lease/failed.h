@@ -19,6 +19,8 @@
 
 /* Errors are grouped by their names (error_name.h), and crashes apart from other expired leases. */
 #define LEVEL_ERROR_NAMES 10U
+/* A name has all lines of the exception, and a part of an error is not searched in its trace. */
+#define LEVEL_FULL_ERROR_NAMES 11U
 
 struct failed {
     /* The queue in which the message is now: the queue itself, or its dead-letter queue. */

@@ -11,6 +11,7 @@ import sqlalchemy
 
 class Invoice(pydantic.BaseModel):
     amount: int
+    email: str
 
 
 def get(status, number):
@@ -43,7 +44,8 @@ WAYS = {
     "duplicate": lambda number: execute(f"INSERT INTO orders VALUES ({number}, 1), ({number}, 2)"),
     "null": lambda number: execute(f"INSERT INTO orders VALUES ({number}, NULL)"),
     "long": lambda number: execute(f"SELECT {'amount, ' * 500} id FROM items WHERE id = {number}"),
-    "pydantic": lambda number: Invoice(amount=f"x{number}"),
+    "pydantic": lambda number: Invoice(amount=f"x{number}", email="ann@example.org"),
+    "missing": lambda number: Invoice(amount=number),
     "wrapped404": lambda number: sync(404, number),
     "wrapped503": lambda number: sync(503, number),
     "group": lambda number: asyncio.run(in_task_group(number)),

@@ -17,17 +17,19 @@ NUMBERS = 7, 4711, 1234567  # Each way to fail gets one job for each.
 
 HTTPX = r"httpx.HTTPStatusError: \w+ error '%d "
 SQLALCHEMY = r"sqlalchemy.exc.\w+Error: \(sqlite3.\w+\) "
+PYDANTIC = r"pydantic_core\S+ValidationError: \S+ validation error for Invoice ... "
 # A command's traceback loses its middle, so these are all that `holdfast worker` can tell apart.
 PLAIN_PYTHON = {
     **{str(status): HTTPX % status for status in (401, 404, 503)},
-    "column": SQLALCHEMY + "no such column: plan$",
-    "duplicate": SQLALCHEMY + "UNIQUE constraint failed: orders.id$",
-    "null": SQLALCHEMY + "NOT NULL constraint failed: orders.amount$",
-    "pydantic": r"pydantic_core\S+ValidationError: \S+ validation error for Invoice$",
+    "column": SQLALCHEMY + "no such column: plan ... ",
+    "duplicate": SQLALCHEMY + "UNIQUE constraint failed: orders.id ... ",
+    "null": SQLALCHEMY + "NOT NULL constraint failed: orders.amount ... ",
+    "pydantic": PYDANTIC + "amount$",
+    "missing": PYDANTIC + "email$",
     "group": HTTPX % 429,
 }
 PYTHON = PLAIN_PYTHON | {
-    "long": SQLALCHEMY + "no such table: items$",
+    "long": SQLALCHEMY + "no such table: items( ... |$)",
     **{f"wrapped{status}": "RuntimeError: sync failed; caused by " + HTTPX % status for status in (404, 503)},
 }
 # Celery replaces an exception that it cannot pickle, by a base class or by a wrapper.
@@ -39,7 +41,8 @@ AXIOS = "AxiosError: Request failed with status code %d$"
 JAVASCRIPT = {
     **{str(status): AXIOS % status for status in (404, 503)},
     **{f"wrapped{status}": "Error: sync failed; caused by " + AXIOS % status for status in (404, 503)},
-    "zod": "ZodError: ",
+    "zod": 'ZodError: .*"amount"',
+    "missing": 'ZodError: .*"email"',
     "assertion": r"AssertionError: Expected values to be strictly equal: \* !== \*$",
     "aggregate": "AggregateError: All promises were rejected; caused by " + AXIOS % 401,
 }

@@ -15,6 +15,7 @@ const WAYS = {
   wrapped404: wrapped(404),
   wrapped503: wrapped(503),
   zod: (number) => z.object({ amount: z.number() }).parse({ amount: number }),
+  missing: (number) => z.object({ email: z.string() }).parse({ amount: number }),
   assertion: (number) => assert.equal(Number(number), 0),
   aggregate: (number) => Promise.any([get(401, number)]),
 };

@@ -1,6 +1,7 @@
 /* test_error_text.c: what is kept of a long error, and which line names it. */
 #include "proto/encoding.h"
 #include "proto/error_name.h"
+#include "proto/error_search.h"
 #include "proto/error_text.h"
 #include "proto/limits.h"
 #include "tests/lib/test.h"
@@ -168,8 +169,9 @@ static void an_error_is_named_after_its_exception(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        room[error_name_write(error_name_of(slice_text(rows[i][0])), true, room).len] =
-            0;
+        const struct error_name name = error_name_of(slice_text(rows[i][0]));
+
+        room[error_name_write(&name, true, room).len] = 0;
         assert_string_equal((const char *)room, rows[i][1]);
     }
 }
@@ -195,10 +197,86 @@ static void the_end_of_a_commands_output_is_part_of_the_name(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct slice text = slice_text(rows[i][0]);
+        const struct error_name name = error_name_of(text);
 
-        room[error_name_write(error_name_of(text), true, room).len] = 0;
+        room[error_name_write(&name, true, room).len] = 0;
         assert_string_equal((const char *)room, rows[i][1]);
         assert_true(slice_equal(error_text_summary(text), slice_text(rows[i][2])));
+    }
+}
+
+static void the_full_name_has_every_line_of_the_exception(void **state)
+{
+    static const char *const rows[][2] = {
+        {"", ""},
+        {"log\ncurl: (7) refused\n", "curl: (*) refused"},
+        {"log\n" TRACEBACK "KeyError: 'x'", "KeyError: 'x'"},
+        {"p.Invalid: 2 errors\n" TRACEBACK
+         "p.Invalid: 2 errors\nemail\n  missing in {'a': 'b'}\namount\n  bad",
+         "p.Invalid: * errors ... email ... amount"},
+        {TRACEBACK "KeyError: 'x'\nmail server is down",
+         "KeyError: 'x' ... mail server is down"},
+        {TRACEBACK "KeyError: 'x'\n\nDuring handling:\n\n" TRACEBACK
+                   "Declined: no\nfunds",
+         "Declined: no ... funds"},
+        {TRACEBACK "s.Error: full\n[SQL: INSERT INTO a]\n[parameters: ('ann',)]",
+         "s.Error: full ... [SQL: INSERT INTO a]"},
+        {"A: long\n" TRACEBACK "B: cause" ERROR_TEXT_MARK "ng\nSELECT",
+         "A: long ... SELECT"},
+        {"ZodError: [\n  {\"path\": [\"amount\"]}\n]\n    at parse (a.js:1:1)",
+         "ZodError: [ {\"path\": [\"amount\"]} ]"},
+        {"a.Failed: sync\nCaused by: c.Root: r\n\na.Failed: sync\nof orders\n\tat A.b\n"
+         "Caused by: c.Root: r\n\tat C.d",
+         "a.Failed: sync; caused by c.Root: r ... of orders"},
+        {"starting\npanic: x\n\ngoroutine 7 [running]:\nmain.f(0xc000)", "panic: x"},
+    };
+    uint8_t room[ERROR_NAME_BYTES + 1];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct error_name name = error_name_of(slice_text(rows[i][0]));
+
+        room[error_name_write_full(&name, true, room).len] = 0;
+        assert_string_equal((const char *)room, rows[i][1]);
+    }
+}
+
+static void the_last_of_very_many_lines_is_in_the_full_name(void **state)
+{
+    char text[LIMIT_ERROR] = TRACEBACK "KeyError: 'x'";
+    uint8_t room[ERROR_NAME_BYTES];
+    size_t len = strlen(text);
+
+    (void)state;
+    while (len < sizeof text - 16) {
+        len += (size_t)snprintf(text + len, sizeof text - len, "\nx");
+    }
+    (void)snprintf(text + len, sizeof text - len, "\nthe end");
+    const struct error_name name = error_name_of(slice_text(text));
+    const struct slice full = error_name_write_full(&name, true, room);
+
+    assert_memory_equal(full.data + full.len - 7, "the end", 7);
+}
+
+static void a_search_leaves_out_the_trace(void **state)
+{
+    static const char *const without_429[] = {
+        "Traceback (most recent call last):\n  File \"a.py\", line 429\n"
+        "    if status in (404, 429):\n    ^^^\nE: 404\n  hint",
+        "  | Traceback:\n  |   File \"a.py\"\n  |     f(429)\n  | E: 404\n  hint",
+        TRACEBACK ERROR_TEXT_MARK "(429)\n    g(429)\nE: 404\n  hint",
+        "E: 404\n  hint\n    at f (a.js:429:1)",
+        "E: 1\n\tat A.b(A.java:429)\nCaused by: E: 404\n  hint\n\tat C.d(C.java:429)",
+        "panic: 404\n  hint\n\ngoroutine 429 [running]:\nmain.f(0x429)\n\t/a.go:429",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof without_429 / sizeof without_429[0]; i++) {
+        const struct slice text = slice_text(without_429[i]);
+
+        assert_false(error_search_finds(text, slice_text("429")));
+        assert_false(error_search_finds(text, slice_text("")));
+        assert_true(error_search_finds(text, slice_text("404\n  hint")));
     }
 }
 
@@ -210,6 +288,9 @@ int main(void)
         cmocka_unit_test(what_varies_is_masked),
         cmocka_unit_test(an_error_is_named_after_its_exception),
         cmocka_unit_test(the_end_of_a_commands_output_is_part_of_the_name),
+        cmocka_unit_test(the_full_name_has_every_line_of_the_exception),
+        cmocka_unit_test(the_last_of_very_many_lines_is_in_the_full_name),
+        cmocka_unit_test(a_search_leaves_out_the_trace),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,7 @@
 /* test_failed.c: dead letters across a raise of the level and a restart. What the commands do
  * is checked against the model, and in tests/doors/troubleshooting. */
+#include "proto/bytes.h"
+#include "proto/error_text.h"
 #include "proto/limits.h"
 #include "tests/unit/raftlog/queue_rig.h"
 
@@ -67,6 +69,39 @@ static void old_dead_letters_are_counted_after_a_restart(void **state)
     assert_int_equal(rig_stats(r, "dead")->dead_held, 10);
 }
 
+#define TRACE   "Traceback (most recent call last):\n  File \"a.py\"\n    f(429)\n"
+#define INVALID "p.ValidationError: invalid"
+
+/* Rejects one job for its `email` and one for its `amount`, and returns how many `op` deletes. */
+static uint64_t delete_among_two_errors(struct rig *r, struct op_failed_delete op)
+{
+    struct op_request request = {.op = OP_FAILED_DELETE, .failed_delete = op};
+
+    request.failed_delete.queue = slice_text("q");
+    reject(r, slice_text(TRACE INVALID "\nemail"));
+    reject(r, slice_text(TRACE INVALID "\namount"));
+    return rig_apply(r, &request)->failed.count;
+}
+
+static void errors_with_one_first_line_are_apart_from_level_11_on(void **state)
+{
+    const struct op_failed_delete by_source = {.last_error = slice_text("429"),
+                                               .partial = true};
+    uint8_t id[ERROR_TEXT_ID_BYTES];
+    const struct op_failed_delete by_id = {.error_id = slice_of(id, sizeof id)};
+    struct rig *r = *state;
+
+    create_queues(r);
+    bytes_put_u64(id, error_text_hash(slice_text(INVALID)));
+    assert_int_equal(delete_among_two_errors(r, by_id), 2);
+    assert_int_equal(delete_among_two_errors(r, by_source), 2);
+    rig_cross(r, 11);
+    assert_int_equal(delete_among_two_errors(r, by_id), 0);
+    assert_int_equal(delete_among_two_errors(r, by_source), 0);
+    bytes_put_u64(id, error_text_hash(slice_text(INVALID " ... email")));
+    assert_int_equal(delete_among_two_errors(r, by_id), 3);
+}
+
 /* Such a message is larger than any max_message_bytes. */
 static void the_largest_message_can_be_retried(void **state)
 {
@@ -118,6 +153,7 @@ int main(void)
         FROM_LEVEL(3, errors_are_long_from_level_4_on),
         FROM_LEVEL(3, old_dead_letters_are_counted_after_a_restart),
         T(the_largest_message_can_be_retried),
+        FROM_LEVEL(10, errors_with_one_first_line_are_apart_from_level_11_on),
         FROM_LEVEL(7, a_message_that_fitted_by_its_counted_size_can_be_retried),
     };
 
