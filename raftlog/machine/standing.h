@@ -31,8 +31,9 @@ enum selected_as {
 struct standing_rules {
     /* Its ordered group waits for it, although it is neither ready nor leased. */
     bool blocks_group;
-    bool holds_dedup_id; /* With dedup_mode=until_done, a send with its id is dropped. */
-    bool is_replaceable; /* With dedup_mode=replace, such a send replaces it. */
+    bool
+        holds_dedup_id; /* With dedup_mode=until_done, a send with its id is dropped. */
+    bool is_replaceable;     /* With dedup_mode=replace, such a send replaces it. */
     bool counts_as_retrying; /* See lease/retrying.h. */
     enum selected_as selected;
     enum job_state shown;
