@@ -469,9 +469,10 @@ struct hf_send_result {
  * be NULL. */
 HF_API int hf_send(struct hf_client *client, const char *queue, const void *body,
                    size_t len, struct hf_send_result *result, struct hf_error *error);
-/* 1..HF_BATCH_MAX messages in one step, results[count]. HF_OK: the batch was taken;
- * entries may still have been refused one by one, see results[i].error. Those that were
- * refused for now are sent again, alone, until the time limit. */
+/* Send 1 to HF_BATCH_MAX messages, and fill results[count]. This is not atomic. HF_OK means
+ * that all are stored. Otherwise the call gives the error of the first message that failed,
+ * and results[i].error tells what became of each. Messages that are rejected for now are
+ * sent again, alone, until the time limit. */
 HF_API int hf_send_batch(struct hf_client *client, const char *queue,
                          const struct hf_send_entry *entries, size_t count,
                          struct hf_send_result *results, struct hf_error *error);
@@ -1539,8 +1540,9 @@ HF_API int hf_backup(struct hf_client *client, uint64_t node, hf_backup_fn piece
  * runs. Numbered sends go out, and out again, in the order they were begun. A callback
  * may begin further calls; it must not block, poll or close.
  *
- * error and results are borrowed for the callback; results is NULL unless error->status
- * is HF_OK. */
+ * error and results are borrowed for the callback. results is NULL if the call failed as a
+ * whole. If a message of a send or a publish failed, error is that of the first such message,
+ * and results tells what became of each. */
 
 typedef void (*hf_send_fn)(void *ctx, const struct hf_error *error,
                            const struct hf_send_result *results, size_t count);

@@ -97,9 +97,6 @@ static int publish_one(struct tool *t, struct hf_client *client,
     if ((when_due(t) ? hf_publish_when_due : hf_publish_batch)(client, t->words[0], entry, 1, &result, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    if (result.error.status != HF_OK) {
-        return tool_refused(t, t->words[0], &result.error);
-    }
     print_published(t, &result);
     return TOOL_DONE;
 }
@@ -123,9 +120,6 @@ static int send_one(struct tool *t, const struct template *m, struct hf_bytes bo
     }
     if (hf_send_parts(client, t->words[0], &m->part_of, &entry, 1, &result, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
-    }
-    if (result.error.status != HF_OK) {
-        return tool_refused(t, t->words[0], &result.error);
     }
     print_sent(t, &result);
     return TOOL_DONE;

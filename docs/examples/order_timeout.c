@@ -55,9 +55,6 @@ static int place_order(struct shop *shop, int order)
     if (hf_send_batch(shop->client, shop->queue, &timeout, 1, &sent, &error) != HF_OK) {
         return complain(shop->queue, &error);
     }
-    if (sent.error.status != HF_OK) {
-        return complain(shop->queue, &sent.error);
-    }
     shop->due_ms[order] = sent.due_ms;
     return 0;
 }

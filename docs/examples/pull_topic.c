@@ -126,9 +126,6 @@ static int publish(struct hf_client *client, const char *topic)
         return complain(topic, &error);
     }
     for (int n = 0; n < MESSAGES; n++) {
-        if (results[n].error.status != HF_OK) {
-            return complain(topic, &results[n].error);
-        }
         if (results[n].queues != (n % 3 == 0 ? 2u : 3u)) {
             fprintf(stderr, "message %d went to %u queues\n", n, results[n].queues);
             return 1;

@@ -223,8 +223,8 @@ void client_excuse_jobs(const struct hf_client *client, const struct client_call
 /* An answer refuses a part of a batch for now: what it says of the others is kept, and the
  * request is about the rest, to be sent again. False: nothing has changed. */
 bool client_batch_split(struct client_call *call, const struct op_reply *reply);
-/* The call has ended: with a reply, or with *error. Then *error is HF_OK and each message
- * has its result in call->results, unless there are none at all. */
+/* The call has ended: with a reply, or with *error. Then each message has its result in
+ * call->results, unless there are none at all, and *error is that of the first failure. */
 void client_batch_end(struct client_call *call, const struct op_reply *reply,
                       struct hf_error *error);
 
@@ -411,6 +411,9 @@ int client_ask_numbers(struct hf_client *c, struct client_call *call,
  * gives them to client_give_results. */
 int client_ask_results(struct hf_client *c, struct client_call *call, void *results,
                        struct hf_error *error);
+/* The same for a batch of messages, which can fail and still have results. */
+int client_ask_batch(struct hf_client *c, struct client_call *call, void *results,
+                     bool *has_results, struct hf_error *error);
 /* results: NULL: there are none. */
 void client_give_results(struct client_call *call, const struct hf_error *error,
                          const void *results, size_t bytes);

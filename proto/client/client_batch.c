@@ -9,7 +9,6 @@
 #include "proto/planted.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 static uint32_t *count_of(struct client_call *call)
 {
@@ -129,11 +128,16 @@ void client_batch_end(struct client_call *call, const struct op_reply *reply,
                            "messages, or memory ran out",
                            *count_of(call));
     }
-    if (error->status == HF_OK || call->results == NULL) {
+    if (call->results == NULL) {
         return;
     }
-    for (uint32_t n = 0; n < *count_of(call); n++) {
+    for (uint32_t n = 0; error->status != HF_OK && n < *count_of(call); n++) {
         *error_at(call, place_of(call, n)) = *error;
     }
-    memset(error, 0, sizeof *error);
+    for (uint32_t place = 0; place < call->total; place++) {
+        if (error_at(call, place)->status != HF_OK) {
+            *error = *error_at(call, place);
+            return;
+        }
+    }
 }

@@ -12,6 +12,7 @@ struct ending {
     struct client_answer *answer;
     struct op_reply *reply; /* may be NULL */
     void *results;
+    bool has_results;
 };
 
 struct client_answer *client_convert(struct client_answer *answer,
@@ -88,6 +89,16 @@ int client_ask_results(struct hf_client *c, struct client_call *call, void *resu
     return run(c, call, &ending, error);
 }
 
+int client_ask_batch(struct hf_client *c, struct client_call *call, void *results,
+                     bool *has_results, struct hf_error *error)
+{
+    struct ending ending = {.results = results};
+    const int rc = run(c, call, &ending, error);
+
+    *has_results = ending.has_results;
+    return rc;
+}
+
 void client_give_results(struct client_call *call, const struct hf_error *error,
                          const void *results, size_t bytes)
 {
@@ -96,5 +107,6 @@ void client_give_results(struct client_call *call, const struct hf_error *error,
     ending->error = *error;
     if (results != NULL) {
         memcpy(ending->results, results, bytes);
+        ending->has_results = true;
     }
 }

@@ -146,7 +146,7 @@ static void on_sent(struct client_call *call, const struct hf_error *error,
 
     (void)kept; /* not asked for */
     client_batch_end(call, reply, &ended);
-    results = ended.status == HF_OK ? call->results : NULL;
+    results = call->results;
     count = results != NULL ? call->total : 0;
     if (done != NULL) {
         done(call->ctx, &ended, results, count);
@@ -216,14 +216,22 @@ int hf_send_parts(struct hf_client *c, const char *queue,
                   size_t count, struct hf_send_result *results, struct hf_error *error)
 {
     struct client_call *call = NULL;
+    struct hf_error ended;
     int rc =
-        client_make_send(c, OP_SEND, queue, part_of, entries, count, false, &call, error);
+        client_make_send(c, OP_SEND, queue, part_of, entries, count, false, &call, &ended);
+    bool has_results = false;
 
-    if (rc != HF_OK) {
-        return rc;
+    if (rc == HF_OK) {
+        call->done = on_sent;
+        rc = client_ask_batch(c, call, results, &has_results, &ended);
     }
-    call->done = on_sent;
-    return client_ask_results(c, call, results, error);
+    for (size_t i = 0; !has_results && count <= HF_BATCH_MAX && i < count; i++) {
+        results[i] = (struct hf_send_result){.error = ended};
+    }
+    if (error != NULL) {
+        *error = ended;
+    }
+    return rc;
 }
 
 int hf_send(struct hf_client *c, const char *queue, const void *body, size_t len,
@@ -236,12 +244,6 @@ int hf_send(struct hf_client *c, const char *queue, const void *body, size_t len
     memset(&entry, 0, sizeof entry);
     entry.body = hf_data(body, len);
     rc = hf_send_batch(c, queue, &entry, 1, &sent, error);
-    if (rc == HF_OK && sent.error.status != HF_OK) {
-        rc = sent.error.status;
-        if (error != NULL) {
-            *error = sent.error;
-        }
-    }
     if (rc == HF_OK && result != NULL) {
         *result = sent;
     }

@@ -263,7 +263,7 @@ static void on_published(struct client_call *call, const struct hf_error *error,
 
     (void)kept; /* not asked for */
     client_batch_end(call, reply, &ended);
-    results = ended.status == HF_OK ? call->results : NULL;
+    results = call->results;
     count = results != NULL ? call->total : 0;
     if (done != NULL) {
         done(call->ctx, &ended, results, count);
@@ -293,15 +293,23 @@ static int publish(struct hf_client *c, const char *topic, bool when_due,
                    struct hf_publish_result *results, struct hf_error *error)
 {
     struct client_call *call;
+    struct hf_error ended;
     int rc = client_make_send(c, OP_PUBLISH, topic, NULL, entries, count, false, &call,
-                              error);
+                              &ended);
+    bool has_results = false;
 
-    if (rc != HF_OK) {
-        return rc;
+    if (rc == HF_OK) {
+        call->request.publish.route_when_due = when_due;
+        call->done = on_published;
+        rc = client_ask_batch(c, call, results, &has_results, &ended);
     }
-    call->request.publish.route_when_due = when_due;
-    call->done = on_published;
-    return client_ask_results(c, call, results, error);
+    for (size_t i = 0; !has_results && count <= HF_BATCH_MAX && i < count; i++) {
+        results[i] = (struct hf_publish_result){.error = ended};
+    }
+    if (error != NULL) {
+        *error = ended;
+    }
+    return rc;
 }
 
 int hf_publish_begin(struct hf_client *c, const char *topic,

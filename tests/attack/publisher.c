@@ -203,13 +203,10 @@ void library_publish(struct actor *a)
                            &error); /* its end stands in error */
     idle(a);
     for (uint32_t i = 0; i < x.count; i++) {
-        x.results[i] = (struct published){.status = error.status};
-        if (error.status == HF_OK) {
-            x.results[i] = (struct published){.status = results[i].error.status,
-                                              .common_id = results[i].topic_id.low,
-                                              .queues = results[i].queues,
-                                              .duplicate = results[i].duplicate};
-        }
+        x.results[i] = (struct published){.status = results[i].error.status,
+                                          .common_id = results[i].topic_id.low,
+                                          .queues = results[i].queues,
+                                          .duplicate = results[i].duplicate};
     }
     stamp_library(&stamp, a);
     issue_done(a, &x, &stamp);

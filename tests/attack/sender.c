@@ -152,13 +152,13 @@ static void parcel_done(void *ctx, const struct hf_error *error,
     struct actor *a = p->actor;
     uint32_t i;
 
-    CHECK(error->status != HF_OK || count == p->count);
+    CHECK(results != NULL ? count == p->count : error->status != HF_OK);
     for (i = 0; i < p->count; i++) {
         struct event *e = &p->events[i];
 
         e->got_ms = probe_mono_ms();
         e->status = (int16_t)error->status;
-        if (error->status == HF_OK) {
+        if (results != NULL) {
             e->status = (int16_t)results[i].error.status;
             e->id = results[i].id.low;
             e->state = (uint8_t)results[i].state;
@@ -220,7 +220,7 @@ void library_send(struct actor *a)
     (void)hf_send_batch(a->client, a->w->queues[p->queue], p->entries, p->count,
                         results, &error); /* its end stands in error */
     idle(a);
-    parcel_done(p, &error, error.status == HF_OK ? results : NULL, p->count);
+    parcel_done(p, &error, results, p->count);
 }
 
 /* Ask once more under the number that was answered: it must be told the same. */

@@ -80,11 +80,6 @@ def kill_leader():
     support.local_cluster("kill", support.local_cluster("leader"))
 
 
-async def send_batch(queue, jobs):
-    for result in await queue.send_batch(jobs):
-        assert not isinstance(result, Exception), result
-
-
 async def send_healthy_jobs(queue, seconds):
     """The sends do not wait for each other, so that the failover counts in the waits. Returns their number."""
     ticks, start = int(seconds / TICK), time.monotonic()
@@ -93,7 +88,7 @@ async def send_healthy_jobs(queue, seconds):
             await asyncio.sleep(start + tick * TICK - time.monotonic())
             customers = (HEALTHY[(tick * SENDS_PER_TICK + i) % len(HEALTHY)] for i in range(SENDS_PER_TICK))
             jobs = [holdfast.Outgoing(json=time.monotonic(), group=customer) for customer in customers]
-            tasks.create_task(send_batch(queue, jobs))
+            tasks.create_task(queue.send_batch(jobs))
             if tick == ticks // 2:
                 tasks.create_task(asyncio.to_thread(kill_leader))
     return ticks * SENDS_PER_TICK
@@ -108,7 +103,7 @@ async def measure(seconds):
     )
     for kind, (customers, jobs) in BACKLOGS.items():
         for number in range(customers):
-            await send_batch(queue, [holdfast.Outgoing("job", group=f"{kind}-{number}")] * jobs)
+            await queue.send_batch([holdfast.Outgoing("job", group=f"{kind}-{number}")] * jobs)
     workers = [
         asyncio.create_task(q.work(observer.handle, concurrency=SLOTS, give_up_after=5, grace=0)) for q in worker_queues
     ]

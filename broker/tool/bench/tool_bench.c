@@ -651,10 +651,6 @@ static int publish_timers(struct bench *b, int64_t due_ms, struct hf_error *erro
     for (int64_t left = b->count; rc == HF_OK && left > 0; left -= b->batch) {
         rc = hf_publish_when_due(tool_client(b->t), b->load.queue, entries,
                                  (size_t)(left < b->batch ? left : b->batch), results, error);
-        if (rc == HF_OK && results->error.status != HF_OK) {
-            *error = results->error;
-            rc = error->status;
-        }
     }
     free(entries);
     free(results);

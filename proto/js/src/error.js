@@ -21,12 +21,28 @@ class HoldfastError extends Error {
     this.details = options.details ?? {};
     this.element = this.details.element ?? "";
     this.retryAfter = this.details.retryAfter ?? 0;
-    Object.defineProperty(this, "details", { enumerable: false }); // keeps logged errors short
+    /** @type {api.HoldfastError["results"]} */
+    this.results = [];
+    // This keeps logged errors short.
+    Object.defineProperties(this, { details: { enumerable: false }, results: { enumerable: false } });
   }
 
   get name() {
     return this.status === HoldfastError.status ? "HoldfastError" : this.status;
   }
+}
+
+/**
+ * The first of the errors, with all results. It is a copy, because concurrent sends can share an error.
+ * @param {api.HoldfastError["results"]} results
+ */
+function batchError(results) {
+  const failures = results.filter((result) => result instanceof HoldfastError);
+  const [{ message, details, code, cause, constructor: Status }] = failures;
+  const stored = results.length - failures.length;
+  const note = stored > 0 ? ` (the batch has stored ${stored} of its ${results.length} messages)` : "";
+  const options = cause === undefined ? { details, code } : { details, code, cause };
+  return Object.assign(new /** @type {typeof HoldfastError} */ (Status)(message + note, options), { results });
 }
 
 class HandlersAbandoned extends Error {
@@ -45,4 +61,4 @@ class HandlersAbandoned extends Error {
   }
 }
 
-module.exports = { HandlersAbandoned, HoldfastError };
+module.exports = { batchError, HandlersAbandoned, HoldfastError };

@@ -6,7 +6,7 @@ const { isUint8Array } = require("#platform").types;
 const { InvalidArgument } = require("../generated/errors.js");
 const { sendEntryRecord } = require("../generated/spec.js");
 const { encode, isObject, msgpack } = require("./codec.js");
-const { HoldfastError } = require("./error.js");
+const { batchError, HoldfastError } = require("./error.js");
 const { currentAllowance } = require("./reserve.js");
 const { describe, invalid, milliseconds } = require("./values.js");
 
@@ -108,8 +108,11 @@ function hooked({ hooks }, destination, entries, send) {
   return hooks.sending(destination, attributes, send);
 }
 
+/** @param {api.SendResult} result */
+const sendResult = ({ id, due, duplicate, replaced }) => ({ id, due, duplicate, replaced });
+
 /**
- * Sends or publishes. The result has a record or an error for each message. If all fail alike, that error is thrown.
+ * Sends or publishes, and resolves to a record for each message. If any fails, the first error is thrown.
  * @param {Engine} engine
  * @param {import("./core/call.js").Operation} op
  * @param {{ queue: string } | { topic: string, routeWhenDue?: true }} fields
@@ -124,16 +127,13 @@ function produce(engine, op, fields, messages, signal) {
     /** @type {(request: import("./core/call.js").Request) => Promise<Fields[]>} */
     const call = async (request) => (await engine.call(request, signal)).fields.results;
     const request = { op, fields, entries };
+    /** @type {any[]} */
     const results = await (currentAllowance.getStore()?.send(request, call) ?? call(request));
-    const [first] = results;
-    if (
-      first instanceof HoldfastError &&
-      results.every((r) => r.status === first.status && r.message === first.message)
-    ) {
-      throw first;
+    if (results.some((result) => result instanceof HoldfastError)) {
+      throw batchError(results.map((result) => (result instanceof HoldfastError ? result : sendResult(result))));
     }
     return results;
   });
 }
 
-module.exports = { stringify, withContent, toEntry, hooked, produce };
+module.exports = { stringify, withContent, toEntry, hooked, produce, sendResult };

@@ -4,11 +4,10 @@ const { randomBytes } = require("#platform").crypto;
 const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.js");
 const { durationAttributes, Op } = require("../generated/spec.js");
 const { Bundle, toBundleStatus } = require("./bundle.js");
-const { HoldfastError } = require("./error.js");
 const jobs = require("./jobs.js");
 const { Message } = require("./message.js");
 const { modify } = require("./modify.js");
-const { produce, toEntry, withContent } = require("./outgoing.js");
+const { produce, sendResult, toEntry, withContent } = require("./outgoing.js");
 const { choose, invalid, milliseconds } = require("./values.js");
 const { Worker } = require("./worker.js");
 
@@ -30,9 +29,6 @@ function queueAttributes(attributes) {
   });
   return Object.fromEntries(pairs);
 }
-
-/** @param {api.SendResult} result */
-const sendResult = ({ id, due, duplicate, replaced }) => ({ id, due, duplicate, replaced });
 
 /**
  * @template T
@@ -93,7 +89,7 @@ class Queue {
       throw invalid("a batch", "an array", messages);
     }
     const results = messages.length > 0 ? await this.#produce(messages, signal) : [];
-    return results.map((result) => (result instanceof HoldfastError ? result : sendResult(result)));
+    return results.map(sendResult);
   }
 
   /** @type {api.Queue<T>["status"]} */

@@ -1,6 +1,7 @@
 import type { ErrorDetails } from "../generated/records.js";
+import type { SendResult } from "./index.js";
 
-/** A call failed. Only after `UnknownOutcome` may it have taken effect. Each status has a subclass. */
+/** A call failed. It may have taken effect only after `UnknownOutcome`, or as `results` says. */
 export class HoldfastError extends Error {
   static readonly code: number;
   constructor(message: string, options?: { details?: Partial<ErrorDetails>; code?: number; cause?: unknown });
@@ -16,6 +17,8 @@ export class HoldfastError extends Error {
   readonly retryAfter: number;
   /** All fields of the rejection, such as `low`, `high`, `gone` and `item`. */
   readonly details: Partial<ErrorDetails>;
+  /** If a message of a batch has failed: the result or the error of each message, in order. */
+  readonly results: readonly (SendResult | HoldfastError)[];
 }
 
 /** A worker has stopped, because `concurrency` handlers ignored their time limit. Restart the process. */

@@ -1,6 +1,5 @@
 import type { ConnectionOptions } from "node:tls";
 import type * as records from "../generated/records.js";
-import type { HoldfastError } from "./error.js";
 import type { Attributes, Duration } from "./values.js";
 
 export * from "../generated/enums.js";
@@ -235,8 +234,8 @@ export interface Queue<T = unknown> {
   send(body: string | Uint8Array, options?: MessageOptions & Abortable): Promise<SendResult>;
   /** Sends a value as JSON, and sets the attribute `content-type`. */
   sendJson(value: T, options?: MessageOptions & Abortable): Promise<SendResult>;
-  /** Resolves to a result or an error for each message. Rejects if one is malformed, or all fail for one reason. */
-  sendBatch(messages: readonly Outgoing<T>[], options?: Abortable): Promise<(SendResult | HoldfastError)[]>;
+  /** This is not atomic. If any message fails, it rejects with the first error, whose `results` has all outcomes. */
+  sendBatch(messages: readonly Outgoing<T>[], options?: Abortable): Promise<SendResult[]>;
   /** The status of a job in any state. */
   status(target: Target & Abortable): Promise<JobStatus>;
   /**

@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, Literal, Unpack
 
 from ._core.call import Request
-from ._error import HoldfastError
+from ._error import HoldfastError, batch_error
 from ._outgoing import Body, Outgoing, SendOptions, entry, hooked
 from ._plan import Caller, Plan
 from ._reserve import current_allowance
@@ -38,8 +38,8 @@ class Named(Caller):
 
 def produce(
     self: Named, op: int, destination: Fields, entries: list[Fields], waits_for_room: bool = True
-) -> Plan[list[Any]]:
-    """A field map or an error for each entry. If all fail for the same reason, that error is raised."""
+) -> Plan[list[Fields]]:
+    """Return a field map for each entry, or raise the first error."""
     hooks = self._runner.settings.hooks
     with hooked(hooks, self.name, entries) if hooks else nullcontext(entries) as ready:
         request = Request(op, destination, list(map(pack, ready)), waits_for_room=waits_for_room)
@@ -47,12 +47,14 @@ def produce(
             results = yield from allowance.send(request)
         else:
             results = (yield request).fields[Field.RESULTS]
-        first = results[0]
-        if isinstance(first, HoldfastError) and all(
-            type(other) is type(first) and other.message == first.message for other in results
-        ):
-            raise first
-    return results
+        for result in results:
+            if isinstance(result, HoldfastError):
+                raise batch_error(_decoded(results)) if op == Op.SEND else result
+    return list(results)
+
+
+def _decoded(results: Iterable[Fields | HoldfastError]) -> list[SendResult | HoldfastError]:
+    return [result if isinstance(result, HoldfastError) else SendResult.decode(result) for result in results]
 
 
 def send(self: Named, body: Body | None = None, **options: Unpack[SendOptions]) -> Plan[SendResult]:
@@ -65,10 +67,10 @@ def store(self: Named, body: Body, options: SendOptions, fields: Fields | None =
     return produce(self, Op.SEND, {Field.QUEUE: self.name, **(fields or {})}, [entry(body, options)])
 
 
-def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[SendResult | HoldfastError]]:
-    """Send any number of messages, and return a result or an error for each.
+def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[SendResult]]:
+    """Send any number of messages, and return a result for each.
 
-    An error is raised only if all messages fail for the same reason, as when the queue does not exist.
+    This is not atomic. If any message fails, the first error is raised, and its `results` say which ones are stored.
     """
     if isinstance(messages, str | bytes):
         raise TypeError("a batch is a list of messages; use send for a single one")
@@ -78,7 +80,7 @@ def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[Se
     if not outgoing:
         return []
     results = yield from produce(self, Op.SEND, {Field.QUEUE: self.name}, [message._fields for message in outgoing])
-    return [result if isinstance(result, HoldfastError) else SendResult.decode(result) for result in results]
+    return list(map(SendResult.decode, results))
 
 
 def _with_attributes(self: Named, attributes: Mapping[str, Any]) -> Fields:

@@ -1,20 +1,24 @@
 """The base of all errors. `errors` has a subclass for each status."""
 
+import copy
+from collections.abc import Sequence
 from datetime import timedelta
 from typing import ClassVar
 
 from ._values import Fields
 from ._wording import restate
-from .records import Error
+from .records import Error, SendResult
 
 
 class HoldfastError(Exception):
-    """A call failed. Only after `UnknownOutcome` or `TimeOutOfRange` may it have taken effect."""
+    """A call failed. It may have taken effect only after `UnknownOutcome` or `TimeOutOfRange`, or as `results` says."""
 
     code: int = -1
     """The number of the status."""
     category: ClassVar[str] = "fatal"
     """The class of the status in the protocol, such as "retriable" or "client"."""
+    results: "Sequence[SendResult | HoldfastError]" = ()
+    """If a message of a batch has failed: the result or the error of each message, in order."""
     _by_code: ClassVar[dict[int, type["HoldfastError"]]] = {}
 
     def __init_subclass__(cls, code: int | None = None, category: str = "fatal") -> None:
@@ -58,6 +62,17 @@ class TimeOutOfRange(HoldfastError, OverflowError):
     @property
     def status(self) -> str:
         return type(self).__name__
+
+
+def batch_error(results: Sequence[SendResult | HoldfastError]) -> HoldfastError:
+    """The first of the errors, with all results. It is a copy, because concurrent sends can share an error."""
+    failures = [result for result in results if isinstance(result, HoldfastError)]
+    error = copy.copy(failures[0])
+    error.__cause__, error.results = failures[0].__cause__, results
+    if stored := len(results) - len(failures):
+        error.message += f" (the batch has stored {stored} of its {len(results)} messages)"
+        error.args = (error.message,)
+    return error
 
 
 def rejection(code: int, fields: Fields) -> HoldfastError:

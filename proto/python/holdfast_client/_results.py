@@ -68,14 +68,12 @@ class ResultStore:
             fields[Field.RESERVE] = True
         send = partial(blocking(produce), self._queue, Op.SEND, fields, entries)
         try:
-            results = send() if entries else []
+            if entries:
+                send()
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
             self._queue.ensure(**attributes)
-            results = send()
-        for result in results:
-            if isinstance(result, HoldfastError):
-                raise result
+            send()
 
     def has(self, key: str) -> bool:
         """This reads at most one of the key's values."""

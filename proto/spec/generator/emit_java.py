@@ -33,6 +33,7 @@ private static final long serialVersionUID = 1;
 
 private final Wire.Status status;
 private final transient Wire.ErrorDetail detail;
+transient List<SendResult> results;
 
 HoldfastException(Wire.Status status, Wire.ErrorDetail detail) {
     super(status.label() + ": " + detail.message());
@@ -44,7 +45,17 @@ HoldfastException(Wire.Status status, Wire.ErrorDetail detail) {
 public Wire.Status status() { return status; }
 
 /** The message, the element at fault, the advised wait and the other fields of the rejection. */
-public Wire.ErrorDetail detail() { return detail; }"""
+public Wire.ErrorDetail detail() { return detail; }
+
+/** If a message of a batch has failed: the result of each message, in order. Otherwise the list is empty. */
+public List<SendResult> results() { return results == null ? List.of() : results; }
+
+@Override
+public String getMessage() {
+    long stored = results().stream().filter(result -> result.error() == null).count();
+    String note = " (the batch has stored " + stored + " of its " + results().size() + " messages)";
+    return super.getMessage() + (stored > 0 ? note : "");
+}"""
 
 
 def pascal(name: str) -> str:
@@ -254,10 +265,12 @@ def exception_file(spec: Spec) -> Output:
         head = f"public static final class {status.name} extends HoldfastException"
         parts.append(f"{javadoc(status.doc)}\n" + block(head, body, "\n"))
     doc = (
-        "A rejection by the cluster, or a failure to reach it. The call has had no effect, except after UnknownOutcome."
+        "A rejection by the cluster, or a failure to reach it. The call has had no effect, except after UnknownOutcome "
+        "or as the results of a batch say."
     )
     code = block("public class HoldfastException extends RuntimeException", parts)
-    return java_file("HoldfastException", ["example.holdfast.wire.Wire"], f"{javadoc(doc)}\n{code}")
+    imports = ["example.holdfast.wire.Wire", "java.util.List"]
+    return java_file("HoldfastException", imports, f"{javadoc(doc)}\n{code}")
 
 
 def method_code(spec: Spec, op: Operation) -> str:

@@ -1,6 +1,5 @@
 import example.holdfast.Holdfast;
 import example.holdfast.Outgoing;
-import example.holdfast.SendResult;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -42,7 +41,7 @@ public final class Load {
         List<Outgoing> batch = Collections.nCopies(32, Outgoing.bytes(new byte[100]));
         while (true) {
             awaitRoom();
-            queue.sendBatch(batch).forEach(SendResult::orThrow);
+            queue.sendBatch(batch);
             SENT.addAndGet(batch.size());
         }
     }

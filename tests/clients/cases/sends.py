@@ -102,6 +102,22 @@ def rejected_entries_get_a_new_number(t):
 
 
 @case()
+def a_batch_fails_if_any_message_does(t):
+    def statuses(queue, *bodies):
+        """The status of the call, and those of its messages."""
+        done = client.do("batch", queue=queue, messages=list(map(message, bodies)))
+        assert all(("id" in result) != ("error" in result) for result in done["results"]), done
+        return done.get("failure", {}).get("status"), [one.get("error", {}).get("status") for one in done["results"]]
+
+    t.create(max_message_bytes=4)
+    client = t.driver()
+    assert statuses(t.queue, "a", "b") == (None, [None, None])
+    assert statuses(t.queue, "c", "too large", "d") == ("TooLarge", [None, "TooLarge", None])
+    assert statuses(t.queue + "-missing", "e", "f") == ("QueueNotFound", ["QueueNotFound"] * 2)
+    assert t.bodies() == ["a", "b", "c", "d"]
+
+
+@case()
 def full_queue(t):
     """The last attempt has only a tenth of the timeout, so the proxy answers the repeats without waiting for a sync."""
     t.create(max_messages=1)

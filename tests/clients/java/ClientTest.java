@@ -261,8 +261,11 @@ class ClientTest {
 
     @Test
     void aBadMessageFailsAlone(Holdfast client) {
-        List<SendResult> results = create(client).sendBatch(List.of(Outgoing.text("a"),
-                Outgoing.text("b").attribute("when", Instant.EPOCH), Outgoing.text("c").priority(99)));
+        List<Outgoing> batch = List.of(Outgoing.text("a"),
+                Outgoing.text("b").attribute("when", Instant.EPOCH), Outgoing.text("c").priority(99));
+        var error = assertThrows(HoldfastException.InvalidArgument.class, () -> create(client).sendBatch(batch));
+        assertTrue(error.getMessage().endsWith("(the batch has stored 1 of its 3 messages)"), error.getMessage());
+        List<SendResult> results = error.results();
         assertNull(results.get(0).error());
         assertThrows(HoldfastException.InvalidArgument.class, results.get(1)::orThrow);
         assertThrows(HoldfastException.InvalidArgument.class, results.get(2)::orThrow);

@@ -9,8 +9,9 @@ const mail = client.queue<{ to: string }>("mail");
 
 mail.work((message: Message<{ to: string }>) => client.tx({ ack: [message], send: [{ queue: "log", json: 1 }] }));
 for (const result of await mail.sendBatch([{ json: { to: "ann" } }, { body: "text", delay: "1s" }])) {
-  console.log(result instanceof HoldfastError ? result.status : result.id);
+  console.log(result.id);
 }
+export const outcomes = (error: QueueFull) => error.results.map((r) => (r instanceof HoldfastError ? r.status : r.id));
 export const retryAfter = (error: QueueFull | QueueNotFound) => (error instanceof QueueFull ? 0 : error.retryAfter);
 (await client.ops.peek({ queue: "mail" })).messages[0].sentAt?.getTime();
 export const timedOut = (await mail.wait({ key: "k", timeout: "1m" })).attempts[0].outcome === "timedOut";

@@ -70,7 +70,9 @@ def test_a_node_that_is_down_is_named_in_the_error():
 
 def test_a_batch_is_split_and_an_invalid_message_fails_alone(jobs):
     messages = [hf.Outgoing(str(n), priority=99 if n == 300 else None) for n in range(600)] + [bytes(250_000)] * 6
-    results = jobs.send_batch(messages)
+    with pytest.raises(hf.InvalidArgument, match="priority .* stored 605 of its 606 messages") as raised:
+        jobs.send_batch(messages)
+    results = pickle.loads(pickle.dumps(raised.value)).results  # as a process pool does
     assert [n for n, result in enumerate(results) if isinstance(result, hf.HoldfastError)] == [300]
     assert isinstance(results[300], hf.InvalidArgument) and jobs.stats().ready == 605
 

@@ -92,7 +92,7 @@ class Batches(unittest.TestCase):
         call("topic-subscribe", topic="news", queue=create("reader"))
         self.assert_rejected(post("publish", topic="news", entries=[LARGE]), 413, "TooLarge")
         code, body, _ = post("publish", topic="news", entries=[SMALL, LARGE])
-        self.assertEqual((code, body["failed"]), (200, 1))
+        self.assertEqual((code, body["failed"], body["status"]), (422, 1, "TooLarge"))
 
     def test_an_ack_with_a_stale_receipt_is_an_error(self):
         call("send", queue=create("stale"), entries=[SMALL])
@@ -103,9 +103,9 @@ class Batches(unittest.TestCase):
         code, body, _ = post("settle", queue="stale", kind="ack", entries=[old, new])
         self.assertEqual((code, body["failed"]), (200, 1))
 
-    def test_a_mixed_batch_counts_its_failures(self):
+    def test_a_partly_stored_batch_is_an_error(self):
         code, body, _ = post("send", queue=create("mixed"), entries=[LARGE, SMALL, LARGE])
-        self.assertEqual((code, body["failed"], body.get("status")), (200, 2, None))
+        self.assertEqual((code, body["failed"], body.get("status")), (422, 2, "TooLarge"))
         self.assertEqual([result.get("status") for result in body["results"]], ["TooLarge", None, "TooLarge"])
 
     def test_openapi_has_failed_wherever_entries_have_a_status(self):

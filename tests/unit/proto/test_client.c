@@ -745,7 +745,7 @@ static void rest_of_a_batch_ends_at_the_limit(void **state)
     full_for_ever = true;
     last_advice_ms = 30000;
     bed_open(&bed, 30000);
-    assert_int_equal(send_three(&bed, results), HF_OK);
+    assert_int_equal(send_three(&bed, results), HF_E_QUEUE_FULL);
     assert_int_equal(results[0].error.status, HF_OK);
     assert_int_equal(results[0].id.low, 'a');
     assert_int_equal(results[1].error.status, HF_OK);
@@ -1074,7 +1074,7 @@ static void on_sent(void *ctx, const struct hf_error *error,
         t->order[t->count++ % 2048] = results[0].id.low;
         t->ok++;
     } else {
-        assert_null(results);
+        assert_true(results == NULL || results[0].error.status == error->status);
         t->failed++;
     }
     t->last_status = error->status;

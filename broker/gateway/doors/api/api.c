@@ -108,7 +108,8 @@ json_t *api_refusal(const struct hf_error *error)
     return api_json_of_error(&refusal);
 }
 
-/* A batch in which every entry failed is an error, and keeps its `results`. */
+/* A batch that has failed keeps its `results`. One that is partly stored has its own HTTP status,
+ * because clients and proxies repeat a whole request after a 429 or a 503. */
 static void answer_reply(struct http_request *http, const struct op_reply *reply)
 {
     struct batch_outcome outcome = api_batch_outcome_of(reply);
@@ -127,7 +128,11 @@ static void answer_reply(struct http_request *http, const struct op_reply *reply
         json_decref(json);
         json = NULL;
     }
-    answer_error(http, outcome.error, json);
+    if (outcome.is_partial) {
+        answer_json(http, 422, json);
+    } else {
+        answer_error(http, outcome.error, json);
+    }
 }
 
 /* The document is built once, because that takes thousands of allocations. Returns its text

@@ -6,6 +6,11 @@ bool api_batch_has_statuses(enum op_code op)
     return op == OP_SEND || op == OP_PUBLISH || op == OP_SETTLE || op == OP_RECOVER;
 }
 
+bool api_batch_needs_all(enum op_code op)
+{
+    return op == OP_SEND || op == OP_PUBLISH;
+}
+
 /* The status of entry i, or NULL after the last entry. */
 static const struct op_error *entry_error(const struct op_reply *reply, uint32_t i)
 {
@@ -45,5 +50,8 @@ struct batch_outcome api_batch_outcome_of(const struct op_reply *reply)
             chosen = error;
         }
     }
-    return (struct batch_outcome){failed, failed == count ? chosen : NULL};
+    return (struct batch_outcome){
+        .failed = failed,
+        .is_partial = failed > 0 && failed < count,
+        .error = failed == count || api_batch_needs_all(reply->op) ? chosen : NULL};
 }

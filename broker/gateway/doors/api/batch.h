@@ -9,13 +9,16 @@
 
 struct batch_outcome {
     uint32_t failed; /* number of entries that failed */
-    /* NULL unless every entry failed. Then the error of the first entry that may have
-     * taken effect, or else of the first entry. Borrowed from the reply. */
+    bool is_partial; /* some entries failed, and others succeeded */
+    /* NULL if the batch counts as a success. Otherwise the error of the first failed entry
+     * that may have taken effect, or else of the first failed entry. Borrowed from the reply. */
     const struct op_error *error;
 };
 
 /* True if the reply of this operation has a status for each entry. */
 bool api_batch_has_statuses(enum op_code op);
+/* True if one failed entry makes the request an error, because a message would be lost. */
+bool api_batch_needs_all(enum op_code op);
 
 /* All zero for the reply of any other operation. */
 struct batch_outcome api_batch_outcome_of(const struct op_reply *reply);

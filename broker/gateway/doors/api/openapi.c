@@ -39,6 +39,8 @@ static const struct {
      "The current state does not allow it, as with a stale receipt."},
     {"413", "TooLarge", "The request or a message is too large."},
     {"415", "UnsupportedMediaType", "The request is compressed."},
+    {"422", "PartlyStored",
+     "Only some messages of a batch are stored. Repeat those whose `results` have a status."},
     {"429", "TooManyRequests",
      "The queue is full, paused or frozen, or a rate limit applies. Retry later."},
     {"500", "InternalError", "The cluster or the gateway has failed."},
@@ -87,7 +89,7 @@ static bool requires_fields(json_t *schemas, const json_t *reference)
     return json_object_get(resolve(schemas, reference), "required") != NULL;
 }
 
-/* The error of a batch in which every entry failed has the fields of its reply too. Other errors
+/* The error of a batch whose entries failed has the fields of its reply too. Other errors
  * do not, so none of these fields is required. */
 static json_t *batch_error_schema(json_t *schemas, const char *name, unsigned op)
 {
@@ -141,7 +143,7 @@ static json_t *success(json_t *schemas, unsigned op)
             api_schema_of_record(schemas, field_named(record, "messages")->record,
                                  VIEW_DELIVERY));
     }
-    return response(api_batch_has_statuses((enum op_code)op)
+    return response(api_batch_has_statuses((enum op_code)op) && !api_batch_needs_all((enum op_code)op)
                         ? "At least one entry succeeded. Check `failed`."
                         : "Success.",
                     JSON,

@@ -212,7 +212,6 @@ class Backend(BaseTaskBackend):
         return message
 
     def _send(self, result: Any, message: Outgoing) -> None:
-        sent: Any
         try:
             [sent] = self.client.queue(self._full_name(result.task.queue_name)).send_batch([message])
         except QueueNotFound:

@@ -13,10 +13,7 @@ let gate = Promise.resolve();
 let sent = 0;
 
 async function sendBatch(batch) {
-  const error = (await queue.sendBatch(batch)).find((result) => result instanceof Error);
-  if (error) {
-    throw error;
-  }
+  await queue.sendBatch(batch);
   sent += batch.length;
 }
 

@@ -42,10 +42,7 @@ def handle(job: Job) -> None:
     Progress.counted += 1
 
 
-def check(results: Sequence[object]) -> None:
-    for result in results:
-        if isinstance(result, Exception):
-            raise result
+def tally(results: Sequence[object]) -> None:
     Progress.sent += len(results)
 
 

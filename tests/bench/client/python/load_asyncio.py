@@ -4,7 +4,7 @@ import asyncio
 
 import common
 import holdfast_client as holdfast
-from common import CONCURRENCY, COUNT, MODE, Progress, check, new_job
+from common import CONCURRENCY, COUNT, MODE, Progress, tally, new_job
 
 queue = holdfast.AsyncClient().queue(common.QUEUE)
 gate = asyncio.Lock()
@@ -15,7 +15,7 @@ async def keep_sending_batches() -> None:
         async with gate:
             while Progress.sent > Progress.counted + common.UNHANDLED:
                 await asyncio.sleep(common.PAUSE)
-        check(await queue.send_batch(common.BATCH))
+        tally(await queue.send_batch(common.BATCH))
 
 
 async def count(_: holdfast.AsyncMessage) -> None:
@@ -42,7 +42,7 @@ async def send_slowly() -> None:
 async def fill() -> None:
     while Progress.sent < COUNT:
         jobs = [new_job() for _ in range(common.BATCH_SIZE)]
-        check(await queue.send_batch([holdfast.Outgoing(json=job, key=job["id"], dedup_id=job["id"]) for job in jobs]))
+        tally(await queue.send_batch([holdfast.Outgoing(json=job, key=job["id"], dedup_id=job["id"]) for job in jobs]))
 
 
 async def handle(message: holdfast.AsyncMessage) -> None:

@@ -16,7 +16,7 @@ from common import (
     UNHANDLED,
     Job,
     Progress,
-    check,
+    tally,
     count,
     handle,
     run,
@@ -31,7 +31,7 @@ def keep_sending_batches() -> None:
         with gate:
             while Progress.sent > Progress.counted + UNHANDLED:
                 time.sleep(PAUSE)
-        check(queue.send_batch(BATCH))
+        tally(queue.send_batch(BATCH))
 
 
 def send(job: Job) -> None:
@@ -39,7 +39,7 @@ def send(job: Job) -> None:
 
 
 def send_many(jobs: list[Job]) -> None:
-    check(queue.send_batch([holdfast.Outgoing(json=job, key=job["id"], dedup_id=job["id"]) for job in jobs]))
+    tally(queue.send_batch([holdfast.Outgoing(json=job, key=job["id"], dedup_id=job["id"]) for job in jobs]))
 
 
 def work() -> None:

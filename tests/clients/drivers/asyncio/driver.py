@@ -87,7 +87,10 @@ async def run(command):
         case "abort":
             tasks["cancellable"].cancel()
         case "batch":
-            return common.describe_batch(await target.send_batch(map(outgoing, command["messages"])))
+            try:
+                return common.describe_batch(await target.send_batch(map(outgoing, command["messages"])))
+            except holdfast.HoldfastError as error:
+                return common.describe_failed_batch(error)
         case "publish":
             await client.topic(command["topic"]).publish(**message_arguments(command["message"]))
         case "prepare":

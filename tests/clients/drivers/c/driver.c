@@ -79,23 +79,22 @@ static void on_sent(void *command, const struct hf_error *error,
     json_decref(command);
 }
 
-static json_t *batch(const char *queue, const json_t *messages, struct hf_error *error)
+static json_t *batch(const char *queue, const json_t *messages)
 {
     static struct outgoing outgoing[BATCH_MAX];
     struct hf_send_entry entries[BATCH_MAX];
     struct hf_send_result results[BATCH_MAX];
     size_t count = json_array_size(messages);
+    struct hf_error failure;
     json_t *list;
+    int rc;
 
     CHECK(count <= BATCH_MAX);
     for (size_t i = 0; i < count; i++) {
         outgoing_read(json_array_get(messages, i), &outgoing[i]);
         entries[i] = outgoing[i].entry;
     }
-    if (hf_send_parts(client, queue, &outgoing[0].part_of, entries, count, results,
-                      error) != HF_OK) {
-        return NULL;
-    }
+    rc = hf_send_parts(client, queue, &outgoing[0].part_of, entries, count, results, &failure);
     list = json_array();
     for (size_t i = 0; i < count; i++) {
         json_array_append_new(
@@ -103,7 +102,8 @@ static json_t *batch(const char *queue, const json_t *messages, struct hf_error 
                       ? json_pack("{so}", "id", id_json(results[i].id))
                       : json_pack("{so}", "error", error_json(&results[i].error)));
     }
-    return json_pack("{so}", "results", list);
+    return json_pack("{soso*}", "results", list, "failure",
+                     rc != HF_OK ? error_json(&failure) : NULL);
 }
 
 static void send_from_child(const char *queue, struct hf_bytes body,
@@ -213,7 +213,7 @@ static json_t *call(const char *name, const json_t *command,
         return stats(queue, error);
     }
     if (strcmp(name, "batch") == 0) {
-        return batch(queue, json_object_get(command, "messages"), error);
+        return batch(queue, json_object_get(command, "messages"));
     }
     if (strcmp(name, "status") == 0 || strcmp(name, "wait") == 0) {
         return jobs_status(client, command, error);

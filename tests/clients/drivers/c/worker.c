@@ -148,8 +148,7 @@ static int send_once(struct hf_client *client, const json_t *command,
         return hf_tx(client, items, 2, results, NULL);
     }
     if (strcmp(text_in(command, "outcome"), "send") == 0) {
-        rc = hf_send_batch(client, to, entry, 1, &sent, NULL);
-        return rc == HF_OK ? sent.error.status : rc;
+        return hf_send_batch(client, to, entry, 1, &sent, NULL);
     }
     if (strcmp(text_in(command, "outcome"), "prepare") == 0) {
         return hf_topic_prepare(client, to, entry, -1, &(struct hf_id){0}, NULL, NULL);
@@ -159,10 +158,9 @@ static int send_once(struct hf_client *client, const json_t *command,
         return rc == HF_OK ? hf_bundle_close(client, to, "next", entry, NULL, NULL)
                            : rc;
     }
-    rc = strcmp(text_in(command, "outcome"), "timer") == 0
-             ? hf_publish_when_due(client, to, entry, 1, &published, NULL)
-             : hf_publish_batch(client, to, entry, 1, &published, NULL);
-    return rc == HF_OK ? published.error.status : rc;
+    return strcmp(text_in(command, "outcome"), "timer") == 0
+               ? hf_publish_when_due(client, to, entry, 1, &published, NULL)
+               : hf_publish_batch(client, to, entry, 1, &published, NULL);
 }
 
 void worker_send_on(struct hf_client *client, const json_t *command,

@@ -128,7 +128,7 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 	case "abort":
 		d.abort()
 	case "batch":
-		result["results"] = batch(ctx, queue, c.Messages)
+		result = batch(ctx, queue, c.Messages)
 	case "publish":
 		_, err = d.client.Topic(c.Topic).Publish(ctx, c.Message.body(), c.Message.options()...)
 	case "prepare":
@@ -200,12 +200,13 @@ func (d *driver) send(ctx context.Context, queue *holdfast.Queue, c command) (ob
 	return object{"id": sent.ID.String(), "trace_id": trace.SpanContextFromContext(ctx).TraceID()}, err
 }
 
-func batch(ctx context.Context, queue *holdfast.Queue, messages []message) (described []object) {
+func batch(ctx context.Context, queue *holdfast.Queue, messages []message) object {
+	var described []object
 	var outgoing []holdfast.Outgoing
 	for _, m := range messages {
 		outgoing = append(outgoing, holdfast.NewOutgoing(m.body(), m.options()...))
 	}
-	results, _ := queue.SendBatch(ctx, outgoing...)
+	results, err := queue.SendBatch(ctx, outgoing...)
 	for _, result := range results {
 		if result.Err != nil {
 			described = append(described, object{"error": describeError(result.Err)})
@@ -213,7 +214,10 @@ func batch(ctx context.Context, queue *holdfast.Queue, messages []message) (desc
 			described = append(described, object{"id": result.ID.String()})
 		}
 	}
-	return described
+	if err != nil {
+		return object{"results": described, "failure": describeError(err)}
+	}
+	return object{"results": described}
 }
 
 func flood(ctx context.Context, queue *holdfast.Queue, lanes, count int) []any {

@@ -151,7 +151,12 @@ public final class Driver {
             case "abort" -> cancellable.join().interrupt();
             case "batch" -> {
                 List<Outgoing> batch = c.getAsJsonArray("messages").asList().stream().map(Values::outgoing).toList();
-                return Map.of("results", queue.sendBatch(batch).stream().map(Values::describe).toList());
+                try {
+                    return Map.of("results", queue.sendBatch(batch).stream().map(Values::describe).toList());
+                } catch (HoldfastException e) {
+                    var results = e.results().stream().map(Values::describe).toList();
+                    return Map.of("results", results, "failure", Values.describe(e));
+                }
             }
             case "publish" -> client.topic(Values.text(c, "topic")).publish(message);
             case "prepare" -> client.topic(Values.text(c, "topic")).prepare(message);

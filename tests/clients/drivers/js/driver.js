@@ -232,12 +232,14 @@ async function run(command) {
       });
     case "abort":
       return cancellable.abort();
-    case "batch": {
-      const results = await queue.sendBatch(command.messages.map(outgoing));
-      return {
-        results: results.map((result) => (result instanceof Error ? { error: describeError(result) } : result)),
-      };
-    }
+    case "batch":
+      return queue.sendBatch(command.messages.map(outgoing)).then(
+        (results) => ({ results }),
+        (error) => ({
+          results: error.results.map((result) => (result instanceof Error ? { error: describeError(result) } : result)),
+          failure: describeError(error),
+        }),
+      );
     case "publish":
       return client.topic(command.topic).publish(body, options);
     case "prepare":

@@ -153,6 +153,10 @@ def describe_error(error):
     return {"status": type(error).__name__, "message": str(error), "element": getattr(error, "element", "")}
 
 
+def describe_failed_batch(error):
+    return describe_batch(error.results) | {"failure": describe_error(error)}
+
+
 def describe_batch(results):
     return {"results": [{"error": describe_error(r)} if isinstance(r, Exception) else {"id": r.id} for r in results]}
 

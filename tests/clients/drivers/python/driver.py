@@ -82,7 +82,10 @@ def run(command):
             with clients.tracer.start_as_current_span("test") if command.get("trace") else nullcontext():
                 return {"id": target.send(**message_arguments(command["message"])).id, **common.trace_id(command)}
         case "batch":
-            return common.describe_batch(target.send_batch(map(outgoing, command["messages"])))
+            try:
+                return common.describe_batch(target.send_batch(map(outgoing, command["messages"])))
+            except holdfast.HoldfastError as error:
+                return common.describe_failed_batch(error)
         case "publish":
             client.topic(command["topic"]).publish(**message_arguments(command["message"]))
         case "prepare":

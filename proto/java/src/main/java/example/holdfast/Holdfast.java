@@ -196,7 +196,7 @@ public final class Holdfast implements AutoCloseable {
 
         /** Stores a message, and returns when a majority of the nodes has it. Concurrent sends share requests. */
         public SendResult send(Outgoing message) {
-            return sendBatch(List.of(message)).get(0).orThrow();
+            return producer.send(destination, List.of(message)).get(0).orThrow();
         }
 
         /**
@@ -208,9 +208,12 @@ public final class Holdfast implements AutoCloseable {
             return producer.sendAsync(destination, message);
         }
 
-        /** Sends any number of messages. This is not atomic: check {@link SendResult#error} of each result. */
+        /**
+         * Sends any number of messages. This is not atomic. If any message fails, the first error is thrown, and its
+         * {@link HoldfastException#results} say which messages are stored.
+         */
         public List<SendResult> sendBatch(List<Outgoing> messages) {
-            return producer.send(destination, messages);
+            return SendResult.allOrThrow(producer.send(destination, messages));
         }
 
         /** Returns the status of a job in any state. Its state is UNKNOWN if the queue knows no such job. */
@@ -373,12 +376,14 @@ public final class Holdfast implements AutoCloseable {
 
         /** Stores a message in all matching queues atomically. */
         public SendResult publish(Outgoing message) {
-            return publishBatch(List.of(message)).get(0).orThrow();
+            var destination = new Producer.Destination(name, Producer.Route.TOPIC);
+            return producer.send(destination, List.of(message)).get(0).orThrow();
         }
 
         /** Publishes any number of messages, and reports on them like {@link Queue#sendBatch}. */
         public List<SendResult> publishBatch(List<Outgoing> messages) {
-            return producer.send(new Producer.Destination(name, Producer.Route.TOPIC), messages);
+            var destination = new Producer.Destination(name, Producer.Route.TOPIC);
+            return SendResult.allOrThrow(producer.send(destination, messages));
         }
 
         /** Lets the topic hold a message until its delay or delivery time. The subscribers of that moment get it. */

@@ -2,16 +2,18 @@
 package example.holdfast;
 
 import example.holdfast.wire.Wire;
+import java.util.List;
 
 /**
  * A rejection by the cluster, or a failure to reach it. The call has had no effect, except after
- * UnknownOutcome.
+ * UnknownOutcome or as the results of a batch say.
  */
 public class HoldfastException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
     private final Wire.Status status;
     private final transient Wire.ErrorDetail detail;
+    transient List<SendResult> results;
 
     HoldfastException(Wire.Status status, Wire.ErrorDetail detail) {
         super(status.label() + ": " + detail.message());
@@ -24,6 +26,16 @@ public class HoldfastException extends RuntimeException {
 
     /** The message, the element at fault, the advised wait and the other fields of the rejection. */
     public Wire.ErrorDetail detail() { return detail; }
+
+    /** If a message of a batch has failed: the result of each message, in order. Otherwise the list is empty. */
+    public List<SendResult> results() { return results == null ? List.of() : results; }
+
+    @Override
+    public String getMessage() {
+        long stored = results().stream().filter(result -> result.error() == null).count();
+        String note = " (the batch has stored " + stored + " of its " + results().size() + " messages)";
+        return super.getMessage() + (stored > 0 ? note : "");
+    }
 
     static HoldfastException of(Wire.Status status, Wire.ErrorDetail detail) {
         return switch (status) {

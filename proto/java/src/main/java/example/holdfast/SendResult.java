@@ -2,6 +2,7 @@ package example.holdfast;
 
 import example.holdfast.wire.Wire;
 import java.time.Instant;
+import java.util.List;
 import java.util.concurrent.CancellationException;
 
 /**
@@ -29,6 +30,18 @@ public record SendResult(String id, Instant due, long copies, boolean duplicate,
             return failed(error);
         }
         return new SendResult(r.topicMessageId(), r.due(), r.count(), r.duplicate(), null);
+    }
+
+    /** Returns the results of a batch, or throws its first error with all of them. */
+    static List<SendResult> allOrThrow(List<SendResult> results) {
+        for (SendResult result : results) {
+            if (result.error != null) {
+                HoldfastException error = Errors.copy(result.error);
+                error.results = List.copyOf(results);
+                throw error;
+            }
+        }
+        return results;
     }
 
     /** Throws the error if there is one, and otherwise returns this result. */
