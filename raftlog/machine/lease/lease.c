@@ -372,7 +372,8 @@ struct place lease_lapse(struct machine *m, struct queue *q, uint64_t id, struct
         int64_t deadline_ms = bytes_get_i64(key.data + 5);
         struct slot failed = *slot;
 
-        failed.failures += !slot->excused;
+        /* An excused first attempt has no failure, and waits as after one. */
+        failed.failures += !slot->excused || slot->failures == 0;
         /* The deadline seeds the jitter: it differs from one attempt to the next. */
         delay_ms = policy_delay(m, q, id, &failed, (uint64_t)deadline_ms) -
                    (m->now_ms - deadline_ms);

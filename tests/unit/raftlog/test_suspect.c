@@ -143,6 +143,28 @@ static void only_a_consumer_that_ran_it_clears_a_suspect(void **state)
     expect_next(*state, SUSPECT_NONE, 2);
 }
 
+static void an_excused_first_lease_backs_off_like_a_failed_one(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request set = {
+        .op = OP_QUEUE_SET,
+        .queue_set = {.queue = slice_text("q"),
+                      .attributes = rig_attribute_bool(r, "lease_backoff", true)}};
+
+    assert_int_equal(rig_apply(r, &set)->error.status, HF_OK);
+    assert_int_equal(rig_set(r, "q", "retry_initial", 5000), HF_OK);
+    assert_int_equal(rig_set(r, "q", "retry_jitter", 0), HF_OK);
+    put(r, NULL, "a");
+    const int64_t deadline_ms = take_isolating(r)->next_visible_at;
+
+    rig_excuse(r, r->now_ms);
+    crash(r);
+    const struct op_message *m = rig_peek(r, "q", MESSAGE_SCHEDULED, 1)->messages;
+
+    assert_int_equal(m->failures, 0);
+    assert_int_equal(m->next_visible_at, deadline_ms + 5000);
+}
+
 static void only_the_leases_around_a_failed_response_are_excused(void **state)
 {
     struct rig *r = *state;
@@ -380,6 +402,7 @@ int main(void)
         TEST(only_a_consumer_that_ran_it_clears_a_suspect),
         FROM_LEVEL(LEVEL_EXCUSES - 1,
                    only_the_leases_around_a_failed_response_are_excused),
+        TEST(an_excused_first_lease_backs_off_like_a_failed_one),
         TEST(max_run_leaves_room_for_other_groups),
         TEST(from_the_third_crash_on_a_job_waits_longer_each_time),
         TEST(max_crashes_gives_a_job_up_after_four_workers),
