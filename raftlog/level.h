@@ -152,6 +152,7 @@
  *      a REPLAY by id takes a message from the history of the group's topic (routing/backfill_copy.h)
  *  11  release 0.10.0:
  *      errors are grouped by all lines of their exception, and selected outside their trace (lease/failed.h)
+ *      a topic's history keeps the rank 0 (routing/topic_history.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -588,6 +588,28 @@ static void one_message_of_the_history_is_replayed_from_level_10(void **state)
     (void)close_topic(state);
 }
 
+static void the_history_keeps_the_rank_0_from_level_11(void **state)
+{
+    open_at_level(10);
+    for (uint32_t level = 10; level <= 11; level++) {
+        struct op_send_entry e = next_entry();
+
+        e.has_rank = true;
+        rig_level(&w.rig, level);
+        MUST(PUBLISH, publish, .topic = TOPIC, .entries = &e, .count = 1,
+             .history = true);
+        w.count++;
+    }
+    const struct group g = join(0);
+    const struct op_receive_reply *got = rig_receive(&w.rig, g.queue, 2);
+
+    assert_int_equal(got->count, 2);
+    assert_int_equal(bytes_get_u32(got->messages[0].body.data), 1);
+    assert_true(got->messages[0].has_rank && got->messages[0].rank == 0);
+    assert_true(!got->messages[1].has_rank && got->messages[1].priority == 1);
+    (void)close_topic(state);
+}
+
 static void a_replayed_message_of_the_history_outlives_its_ttl(void **state)
 {
     struct op_send_entry e = next_entry();
@@ -1050,6 +1072,7 @@ int main(int argc, char **argv)
         RULE(a_message_in_progress_is_not_copied_again_with_the_history),
         cmocka_unit_test(a_blocked_key_does_not_stop_the_copying_from_level_9),
         cmocka_unit_test(one_message_of_the_history_is_replayed_from_level_10),
+        cmocka_unit_test(the_history_keeps_the_rank_0_from_level_11),
         RULE(a_replayed_message_of_the_history_outlives_its_ttl),
         RULE(only_what_every_group_has_got_gives_way_to_a_budget),
         RULE(a_purge_and_an_unsubscribe_reach_a_resting_group),

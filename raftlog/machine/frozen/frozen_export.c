@@ -15,6 +15,7 @@
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/topic_history.h"
 #include "raftlog/rules/refuse.h"
 
 /* What a message takes in a response beside its body and fields, at most. */
@@ -154,12 +155,26 @@ static bool is_in_gap(struct machine *m, const struct queue *q, uint64_t id)
            backfill_reaches(q, routed_ms);
 }
 
+static bool has_rank_zero(struct machine *m, const struct queue *q, uint64_t id)
+{
+    const struct queue *history = queue_find_number(&m->queues, q->backfill.history);
+    uint8_t key[ACKED_KEY_BYTES];
+    struct slice time;
+    struct slot kept;
+
+    return find_ack(m, history, id, &time) && time.len == 8 &&
+           find_slot(m, TREE_ACKED,
+                     acked_key(key, history->number, bytes_get_i64(time.data), id),
+                     &kept) &&
+           topic_history_has_priority(&kept);
+}
+
 /* The place that the group's copy of this message of the history would have. */
-static struct place place_in_gap(const struct machine *m, const struct queue *q,
+static struct place place_in_gap(struct machine *m, const struct queue *q, uint64_t id,
                                  const struct message *message, struct slot *slot)
 {
     slot->position_ms = message->position_ms;
-    slot->priority = message->priority != 0
+    slot->priority = message->priority != 0 || has_rank_zero(m, q, id)
                          ? message->priority
                          : (uint32_t)q->config.value[QUEUE_priority_default];
     return message->position_ms > m->now_ms
@@ -184,7 +199,7 @@ static int add_message(struct export_page *page, const struct queue *q, uint64_t
     slot_init(&slot);
     place = find_place(page->m, q, id, &message, &slot);
     if (page->is_in_gap) {
-        place = place_in_gap(page->m, q, &message, &slot);
+        place = place_in_gap(page->m, q, id, &message, &slot);
     } else if (is_purged(page->m, q, id, &message, &slot, place) ||
                cancel_awaits(page->m, q, id)) {
         return HF_OK;

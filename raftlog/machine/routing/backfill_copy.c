@@ -211,9 +211,9 @@ static int64_t position_in(const struct queue *q, int64_t position_ms,
 
 /* Give the header of the history's copy what depends on the queue, except for its position. */
 static void adapt_copy(const struct step *s, struct message *copy,
-                       const struct op_send_entry *e)
+                       const struct slot *kept, const struct op_send_entry *e)
 {
-    if (copy->priority == 0) {
+    if (!topic_history_has_priority(kept)) {
         copy->priority = (uint32_t)s->q->config.value[QUEUE_priority_default];
     }
     copy->notice = s->subscription.notice.len > 0 ? s->subscription.notice
@@ -227,7 +227,7 @@ static bool add_copy(struct step *s, struct message *copy, const struct slot *ke
     struct queue *q = s->q;
     struct slice keys[LIMIT_KEYS];
 
-    adapt_copy(s, copy, e);
+    adapt_copy(s, copy, kept, e);
     copy->position_ms = position_in(q, copy->position_ms, routed_ms);
     const bool replaces =
         !group_state_lacks_subscription(q) && remove_old_copy(s, copy);
@@ -483,7 +483,7 @@ int backfill_copy_again(struct machine *m, struct queue *q, struct queue *histor
     const int rc = read_kept(&s, id.low, &arena, &copy, &e, &is_damaged);
 
     if (rc == HF_OK) {
-        adapt_copy(&s, &copy, &e);
+        adapt_copy(&s, &copy, &kept, &e);
         /* A message with a delay is in the history before it is due, and must not come early. */
         copy.position_ms = MAX(copy.position_ms, m->now_ms);
         e.ttl.set = false;

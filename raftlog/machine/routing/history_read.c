@@ -58,7 +58,7 @@ static int show_found(const struct search *s, struct arena *arena,
         out->topic_message_id = machine_message_id(s->m, copy.sent_ms, copy.original);
     }
     /* The history stores the priority 0 if the sender gave none. */
-    if (s->slot.priority == 0) {
+    if (!is_timer && !topic_history_has_priority(&s->slot)) {
         out->priority = 0;
         out->has_rank = false;
     }

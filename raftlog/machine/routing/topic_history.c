@@ -178,6 +178,10 @@ void topic_history_add(struct machine *m, struct queue *history,
     slot.flags = SLOT_COPY;
     slot.bytes = e->body.len + e->attributes.len;
     slot.priority = e->has_rank ? MAX((uint32_t)e->rank, 1) : e->priority;
+    if (e->has_rank && e->rank == 0 && m->level >= LEVEL_RANK_ZERO) {
+        slot.priority = 0;
+        slot.flags |= SLOT_INDEPENDENT; /* See topic_history_has_priority. */
+    }
     slot.position_ms = m->now_ms;
     if (e->delay.set || e->deliver_at.set) {
         (void)send_decide_due(m, history, e, &slot.position_ms, &(struct op_error){0});

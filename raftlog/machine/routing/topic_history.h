@@ -18,13 +18,15 @@
  * it by its keys. It only gets a mark, so that the messages keep their numbers.
  *
  * The settings are attributes of the queue: `keep` is `retention`, and `absent_after` is `delay`.
- * Its counter `sent` numbers the messages. A copy has the priority 0 if its sender gave none. */
+ * Its counter `sent` numbers the messages. A copy has the priority 0 if its sender gave none. So the
+ * rank 0 needs a mark; before level 11, it became the rank 1. */
 #ifndef HF_RAFTLOG_TOPIC_HISTORY_H
 #define HF_RAFTLOG_TOPIC_HISTORY_H
 
 #include "raftlog/machine/routing/topic.h"
 
-#define LEVEL_CLAIMANT 9U
+#define LEVEL_CLAIMANT  9U
+#define LEVEL_RANK_ZERO 11U
 
 /* The usual retention of a consumer group. A protected message stays this long. */
 #define TOPIC_HISTORY_GROUP_MS (7 * 86400000LL)
@@ -68,6 +70,12 @@ void topic_history_add(struct machine *m, struct queue *history,
 static inline bool topic_history_is_recalled(const struct slot *kept)
 {
     return (kept->flags & SLOT_NO_SUCCESS) != 0;
+}
+
+/* Whether its sender gave a priority or a rank. The mark is a flag that kept copies do not need. */
+static inline bool topic_history_has_priority(const struct slot *kept)
+{
+    return kept->priority != 0 || (kept->flags & SLOT_INDEPENDENT) != 0;
 }
 
 /* Whether the history has this message, and it is neither due nor recalled. */
