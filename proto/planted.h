@@ -71,6 +71,9 @@
     X(job_forgotten_early, "the history forgets jobs before their time")               \
     X(acked_forgotten_early, "acked messages are deleted before their time")           \
     X(claimed_history_gives_way, "a topic gives up messages that a group still needs") \
+    X(resent_copy_unreadable, "a message with a ttl cannot be read after a resend")    \
+    X(unordered_cursor_moves,                                                          \
+      "a take in a group without an order drops another message's entry")              \
     X(newer_message_displaced,                                                         \
       "a full queue displaces another than its oldest message")                        \
     X(unused_deleted_with_messages,                                                    \

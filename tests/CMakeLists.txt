@@ -7,7 +7,7 @@ target_link_libraries(testlib PUBLIC raftlog PkgConfig::CMOCKA)
 
 # What the programs of several folders share is compiled once, when one of them is built:
 # random commands and the model that knows their answers,
-file(GLOB EPISODE_SOURCES CONFIGURE_DEPENDS machine/episode.c machine/compare.c machine/draw*.c machine/model*.c)
+file(GLOB EPISODE_SOURCES CONFIGURE_DEPENDS machine/episode*.c machine/compare*.c machine/draw*.c machine/model*.c)
 add_library(episode STATIC EXCLUDE_FROM_ALL ${EPISODE_SOURCES})
 target_link_libraries(episode PUBLIC raftlog)
 # and the clients of the nemesis with their judge. They name no libraries: tests/whole has its own libuv.

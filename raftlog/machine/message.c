@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/crc32c.h"
+#include "proto/planted.h"
 #include "proto/bytes.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/message_checksum.h"
@@ -703,7 +704,8 @@ int message_read_as_is(struct store *s, uint64_t id, struct arena *arena, struct
         if (rc != HF_OK) {
             return rc == HF_E_MESSAGE_NOT_FOUND ? HF_E_CORRUPT : rc;
         }
-        if (!original.is_original || original.body_bytes != m->body_bytes) {
+        if (!original.is_original || original.body_bytes != m->body_bytes ||
+            (PLANTED(resent_copy_unreadable) && original.fields_bytes != m->fields_bytes)) {
             return HF_E_CORRUPT;
         }
         /* Only the original knows the layout of its payload. The header of a copy counts the

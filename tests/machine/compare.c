@@ -227,7 +227,7 @@ static bool compare_id(struct episode *e)
     }
     machine_get(e->rig.machine, &op, &e->rig.arena, reply);
     return (here ? reply->error.status == HF_OK && reply->receive.count == 1 &&
-                       model_check_delivery(&e->model, msg, &reply->receive.messages[0])
+                       model_check_shown(&e->model, msg, &reply->receive.messages[0])
                  : reply->error.status != HF_OK) ||
            episode_fail(e, "get by id");
 }
@@ -251,11 +251,9 @@ static bool compare_names(struct episode *e)
            episode_fail(e, "list of queues");
 }
 
-static bool compare_topic(struct episode *e)
+static bool compare_topic(struct episode *e, int topic)
 {
-    static const char *const names[MODEL_TOPICS] = {"t0", "t1", "t2"};
-    int topic = (int)below(e, MODEL_TOPICS);
-    struct op_topic_show op = {.topic = slice_text(names[topic])};
+    struct op_topic_show op = {.topic = slice_text(model_topic_names[topic])};
     struct op_reply *reply = arena_get(&e->rig.arena, sizeof *reply);
 
     CHECK(reply != NULL);
@@ -263,12 +261,11 @@ static bool compare_topic(struct episode *e)
     return model_check_topic(&e->model, topic, reply) || episode_fail(e, "topic");
 }
 
-static bool compare_held(struct episode *e)
+static bool compare_held(struct episode *e, int topic, bool prepared)
 {
-    int topic = (int)below(e, MODEL_TOPICS);
-    const char name[] = {'t', (char)('0' + topic), 0};
-    struct op_topic_peek op = {
-        .topic = slice_text(name), .prepared = one_in(e, 2), .limit = 1 + (uint32_t)below(e, 5)};
+    struct op_topic_peek op = {.topic = slice_text(model_topic_names[topic]),
+                               .prepared = prepared,
+                               .limit = 1 + (uint32_t)below(e, 5)};
     struct pages *p = pages_begin(
         e, model_held_count(&e->model, e->model.topics[topic].holder[op.prepared], 0));
     struct op_reply *page;
@@ -284,6 +281,44 @@ static bool compare_held(struct episode *e)
     } while (pages_add(p, page));
     return model_check_held(&e->model, topic, op.prepared, &p->all.receive) ||
            episode_fail(e, "held messages");
+}
+
+static bool compare_history(struct episode *e, int topic)
+{
+    const struct model_topic *t = &e->model.topics[topic];
+    struct op_request request = {.op = OP_TOPIC_SEARCH,
+                                 .topic_search = {.topic = slice_text(model_topic_names[topic]),
+                                                  .limit = 1 + (uint32_t)below(e, 50)}};
+    struct pages *p = pages_begin(e, t->kept_count);
+    struct op_reply page;
+
+    if (t->history == 0 || t->frozen) {
+        return true;
+    }
+    do {
+        struct op_reply found = {.op = OP_TOPIC_SEARCH};
+
+        machine_read(e->rig.machine, &request, e->rig.now_ms, &e->rig.arena, &found);
+        page = (struct op_reply){.error = found.error,
+                                 .receive = {.messages = found.topic_search.messages,
+                                             .count = found.topic_search.count,
+                                             .cursor = found.topic_search.cursor}};
+        request.topic_search.cursor = page.receive.cursor;
+    } while (pages_add(p, &page));
+    return (model_same_status(&e->model, p->all.error.status, HF_OK) &&
+            model_history_check(&e->model, t, &p->all.receive)) ||
+           episode_fail(e, "history");
+}
+
+static bool compare_topics(struct episode *e)
+{
+    for (int i = 0; i < MODEL_TOPICS; i++) {
+        if (!compare_topic(e, i) || !compare_held(e, i, false) || !compare_held(e, i, true) ||
+            !compare_history(e, i)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool compare_attributes(struct episode *e, int queue)
@@ -304,8 +339,9 @@ bool episode_compare(struct episode *e)
     static const enum message_state states[] = {MESSAGE_READY, MESSAGE_LEASED,
                                                 MESSAGE_SCHEDULED, MESSAGE_PARKED};
 
+    model_reach_begin(&e->model, OP_NOOP);
     if (!compare_tasks(e) || !compare_users(e) || !compare_id(e) || !compare_names(e) ||
-        !compare_topic(e) || !compare_held(e) || !compare_jobs(e)) {
+        !compare_topics(e) || !compare_jobs(e)) {
         return false;
     }
     for (int i = 0; i < MODEL_QUEUES; i++) {

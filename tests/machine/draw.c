@@ -38,7 +38,7 @@ struct slice draw_key(struct episode *e)
 }
 
 /* None, one or several, now and then one of them twice. */
-static struct slice draw_keys(struct episode *e)
+struct slice draw_keys(struct episode *e)
 {
     struct op_buffer list = {0};
     uint32_t count = one_in(e, 3) ? (uint32_t)below(e, LIMIT_KEYS + 1) : 1;
@@ -69,6 +69,17 @@ static uint32_t draw_body_bytes(struct episode *e)
 
     /* Some bodies have up to a little more than a page, so that they are filed in fragments. */
     return e->model.level >= 7 && len < 120 && len % 16 == 15 ? len * 41 : len;
+}
+
+struct slice draw_retry(struct episode *e)
+{
+    struct op_buffer policy = {0};
+    struct slice retry;
+
+    model_retry_pack(1 + (int)below(e, MODEL_RETRIES - 1), &policy);
+    retry = slice_of(arena_copy(&e->rig.arena, policy.data, policy.len), policy.len);
+    op_buffer_done(&policy);
+    return retry;
 }
 
 static void draw_entry(struct episode *e, struct op_send_entry *entry)
@@ -115,12 +126,7 @@ static void draw_entry(struct episode *e, struct op_send_entry *entry)
         entry->keys = draw_keys(e);
     }
     if (one_in(e, 8)) {
-        struct op_buffer policy = {0};
-
-        model_retry_pack(1 + (int)below(e, MODEL_RETRIES - 1), &policy);
-        entry->retry =
-            slice_of(arena_copy(&e->rig.arena, policy.data, policy.len), policy.len);
-        op_buffer_done(&policy);
+        entry->retry = draw_retry(e);
     }
     if (one_in(e, 4)) {
         static const char *const ids[] = {"d0", "d1", "d2", "d3", "d4", "d5"};

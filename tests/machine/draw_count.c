@@ -4,6 +4,8 @@
 #include "proto/check.h"
 #include "proto/field.h"
 #include "proto/pack.h"
+#include "raftlog/command.h"
+#include "tests/machine/model.h"
 
 #include <stdio.h>
 
@@ -18,26 +20,41 @@ static const struct {
 
 #define OPS (sizeof ops / sizeof ops[0])
 
-static const struct {
-    enum op_code op;
-    const char *kinds[DRAW_KINDS];
-} kinds[] = {
-    {OP_SETTLE, {NULL, "ack", "extend", "release", "fail", "reject", "park"}},
-    {OP_MODIFY, {NULL, "cancel", "reschedule", "fire_now", "set_priority", "take"}},
-    {OP_REDRIVE_CONTROL, {NULL, "pause", "resume", "cancel"}},
-    {OP_PUSH_CONTROL, {NULL, "hold", "recover", "note", "stop", "resume"}},
-    {OP_TX,
-     {NULL, "ack", "extend", "release", "fail", "reject", "park", "send", "cancel"}},
-};
-
-static const char *kind_name(enum op_code op, uint32_t kind)
+/* The field `kind` of a request, or of its items; NULL if it has none. */
+static const struct field *kind_field(const struct record *record)
 {
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (kinds[i].op == op) {
-            return kinds[i].kinds[kind];
+    for (const struct field *f = record->fields; f < record->fields + record->count; f++) {
+        if (f->number == FIELD_KIND) {
+            CHECK(f->low == 1 && f->high < DRAW_KINDS);
+            return f;
+        }
+        if (f->number == FIELD_ITEMS) {
+            return kind_field(f->record);
         }
     }
     return NULL;
+}
+
+/* 0 if the request has no kind of its own. */
+static uint32_t kind_of(const struct op_request *q)
+{
+    const struct field *f = kind_field(record_of_request(q->op));
+    uint32_t kind = 0;
+
+    if (f != NULL) {
+        memcpy(&kind, (const uint8_t *)&q->hello + f->offset, sizeof kind);
+    }
+    return kind;
+}
+
+static struct slice kind_name(enum op_code op, uint32_t kind)
+{
+    const char *word = kind != 0 ? kind_field(record_of_request(op))->words : "";
+
+    while (kind-- > 1) {
+        word = strchr(word, '|') + 1;
+    }
+    return slice_of(word, strcspn(word, "|"));
 }
 
 /* ---- fields ---- */
@@ -135,13 +152,7 @@ void draw_count(struct draw_counts *c, const struct op_request *q,
     }
     if (status != HF_OK ||
         (q->op != OP_SEND && q->op != OP_SETTLE && q->op != OP_PUBLISH)) {
-        count_answer(c, q->op,
-                     q->op == OP_SETTLE            ? q->settle.kind
-                     : q->op == OP_MODIFY          ? q->modify.kind
-                     : q->op == OP_REDRIVE_CONTROL ? q->redrive_control.kind
-                     : q->op == OP_PUSH_CONTROL    ? q->push_control.kind
-                                                   : 0,
-                     status);
+        count_answer(c, q->op, kind_of(q), status);
         return;
     }
     for (uint32_t i = 0; q->op == OP_SEND && i < reply->send.count; i++) {
@@ -172,7 +183,6 @@ void draw_counts_print(const struct draw_counts *c)
     for (size_t i = 0; i < OPS; i++) {
         for (uint32_t k = 0; k < DRAW_KINDS; k++) {
             const uint64_t *by_status = c->answers[ops[i].op][k];
-            const char *kind = k != 0 ? kind_name(ops[i].op, k) : "";
             uint64_t sum = 0;
 
             for (uint32_t s = 0; s < DRAW_STATUSES; s++) {
@@ -181,7 +191,10 @@ void draw_counts_print(const struct draw_counts *c)
             if (sum == 0) {
                 continue;
             }
-            printf("  %-17s%-13s%8llu:", ops[i].name, kind, (unsigned long long)sum);
+            const struct slice kind = kind_name(ops[i].op, k);
+
+            printf("  %-18s%-11.*s%8llu:", ops[i].name, (int)kind.len, (const char *)kind.data,
+                   (unsigned long long)sum);
             for (uint32_t s = 0; s < DRAW_STATUSES; s++) {
                 if (by_status[s] != 0) {
                     printf(" %s %llu", status_name(-(int)s),
@@ -193,17 +206,6 @@ void draw_counts_print(const struct draw_counts *c)
     }
 }
 
-/* Only a SEND and a TX take parts of bundles. A final job is stored by the code of any send, so its
- * body stands for its other fields. */
-static bool is_exempt(enum op_code op, const struct record *record, const struct field *f)
-{
-    if (record == record_of_request(op) || op == OP_SEND || op == OP_TX) {
-        return false;
-    }
-    return f->number == FIELD_BUNDLE || f->number == FIELD_BUNDLE_QUEUE ||
-           (op == OP_BUNDLE_CLOSE && f->number != FIELD_BODY);
-}
-
 static uint32_t missing_fields(enum op_code op, const uint64_t *at,
                                const struct record *record)
 {
@@ -213,7 +215,7 @@ static uint32_t missing_fields(enum op_code op, const uint64_t *at,
     for (uint32_t i = 0; i < record->count; i++) {
         const struct field *f = &record->fields[i];
 
-        if (at[i] == 0 && !is_exempt(op, record, f)) {
+        if (at[i] == 0) {
             printf("  never drawn: %s, field %s of %s\n", op_name(op),
                    field_name(f->number), record->name);
             missing++;
@@ -225,27 +227,38 @@ static uint32_t missing_fields(enum op_code op, const uint64_t *at,
     return missing;
 }
 
+static uint32_t missing_kinds(const struct draw_counts *c, enum op_code op)
+{
+    const struct field *f = kind_field(record_of_request(op));
+    uint32_t missing = 0;
+
+    for (uint32_t k = f != NULL ? 1 : 0; k <= (f != NULL ? f->high : 0); k++) {
+        const struct slice kind = kind_name(op, k);
+
+        if (c->answers[op][k][0] == 0) {
+            printf("  never done: %s %.*s\n", op_name(op), (int)kind.len, (const char *)kind.data);
+            missing++;
+        }
+    }
+    return missing;
+}
+
 uint32_t draw_counts_missing(const struct draw_counts *c)
 {
     uint32_t missing = 0;
 
     for (size_t i = 0; i < OPS; i++) {
-        enum op_code op = ops[i].op;
+        const enum op_code op = ops[i].op;
 
-        if (!op_is_logged(op)) {
-            continue;
+        if (op_is_logged(op)) {
+            missing += missing_kinds(c, op) + missing_fields(op, c->fields[op], record_of_request(op));
         }
-        for (uint32_t k = 0; k < DRAW_KINDS; k++) {
-            bool asked = kind_name(op, 1) != NULL ? kind_name(op, k) != NULL : k == 0;
-            uint64_t accepted = c->answers[op][k][0];
-
-            if (asked && accepted == 0) {
-                printf("  never done: %s %s\n", ops[i].name,
-                       k != 0 ? kind_name(op, k) : "");
-                missing++;
-            }
+    }
+    for (unsigned type = COMMAND_FIRE; type <= UINT8_MAX; type++) {
+        if (model_is_command(type) && c->internal[type] == 0) {
+            printf("  never done: %s\n", command_name((uint8_t)type));
+            missing++;
         }
-        missing += missing_fields(op, c->fields[op], record_of_request(op));
     }
     return missing;
 }

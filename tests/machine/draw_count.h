@@ -5,6 +5,7 @@
 #define HF_TESTS_MACHINE_DRAW_COUNT_H
 
 #include "proto/op.h"
+#include "tests/machine/model_reach.h"
 
 #define DRAW_OPS      OP_NUMBERS /* their numbers */
 #define DRAW_KINDS    9u  /* [0]: it has none */
@@ -13,6 +14,9 @@
 
 struct draw_counts {
     uint64_t requests; /* that became commands */
+    uint64_t served;   /* those at LEVEL_SERVED or above */
+    uint64_t internal[UINT8_MAX + 1]; /* commands that are no requests, by their type */
+    struct reach_counts reach;
     uint64_t entries;  /* of the log: with FIRE and GRACE */
     uint64_t answers[DRAW_OPS][DRAW_KINDS][DRAW_STATUSES];
     uint64_t fields[DRAW_OPS][DRAW_FIELDS];

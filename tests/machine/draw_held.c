@@ -5,8 +5,6 @@
 /* The timers of a topic must fit into one FIRE, which the model does not cut short. */
 #define TIMERS_MAX 20u
 
-static const char *const names[MODEL_TOPICS] = {"t0", "t1", "t2"};
-
 /* Mostly that of a recent message of this queue, held or gone. */
 static struct message_id draw_id(struct episode *e, uint32_t queue)
 {
@@ -70,7 +68,7 @@ static void draw_modify(struct episode *e, int topic, struct op_request *q)
     struct op_topic_modify *op = &q->topic_modify;
 
     q->op = OP_TOPIC_MODIFY;
-    op->topic = slice_text(names[topic]);
+    op->topic = slice_text(model_topic_names[topic]);
     op->kind = (enum modify_kind)(1 + below(e, 3));
     op->user = draw_caller(e);
     op->has_id = one_in(e, 2);
@@ -115,7 +113,7 @@ static void draw_set(struct episode *e, struct slice topic, struct op_request *q
                                       .keep_ms = set.check_interval_ms,
                                       .absent_after = set.check_after,
                                       .before = {set.has_max_held, LIMIT_TIME_MAX_MS}};
-        if (set.check_max == 0) { /* test_backfill recalls messages that exist. */
+        if (set.check_max == 0) { /* draw_history.c recalls messages that exist. */
             q->topic_history.recalled = slice_text("unknown.");
         }
     }
@@ -125,7 +123,7 @@ void draw_held(struct episode *e, struct op_request *q)
 {
     int topic = one_in(e, 3) ? (int)below(e, MODEL_TOPICS) : 0;
     const struct model_topic *t = &e->model.topics[topic];
-    const struct slice name = slice_text(names[topic]);
+    const struct slice name = slice_text(model_topic_names[topic]);
     uint64_t dice = below(e, 100);
 
     if (dice < 15 || (!t->exists && dice < 80)) {

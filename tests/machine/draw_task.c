@@ -75,8 +75,6 @@ void draw_recur(struct episode *e, struct op_request *q)
     op->count = op->every_ms < 1000000 || one_in(e, 2) ? 1 + below(e, 8) : 0;
 }
 
-static const char *const topic_names[MODEL_TOPICS] = {"t0", "t1", "t2"};
-
 static struct slice topic_name(struct episode *e)
 {
 
@@ -85,7 +83,7 @@ static struct slice topic_name(struct episode *e)
     do {
         i = below(e, MODEL_TOPICS);
     } while (!e->model.topics[i].exists && !one_in(e, 8));
-    return slice_text(topic_names[i]);
+    return slice_text(model_topic_names[i]);
 }
 
 void draw_topic(struct episode *e, struct op_request *q)
@@ -96,7 +94,7 @@ void draw_topic(struct episode *e, struct op_request *q)
     if (dice < 5) {
         q->op = OP_TOPIC_CREATE;
         q->topic_create.reserve = e->model.level >= 7 && one_in(e, 8);
-        q->topic_create.topic = slice_text(topic_names[below(e, MODEL_TOPICS)]);
+        q->topic_create.topic = slice_text(model_topic_names[below(e, MODEL_TOPICS)]);
     } else if (dice < 6) {
         q->op = OP_TOPIC_DELETE;
         q->topic_delete.topic = topic_name(e);
@@ -109,10 +107,8 @@ void draw_topic(struct episode *e, struct op_request *q)
         q->topic_subscribe.queue = draw_queue_name(e);
         q->topic_subscribe.fallback = e->model.level >= 2 && one_in(e, 3);
         if (e->model.level >= 4 && one_in(e, 3)) {
-            /* With the second, copies are stored in another form, and behave the same. */
             q->topic_subscribe.labels =
-                one_in(e, 2) ? draw_labels(e)
-                             : slice_text("\x81\xaamns.format\xa4JSON");
+                one_in(e, 2) ? draw_labels(e) : slice_text(MODEL_NOTICE_LABELS);
         }
         if (e->model.level >= 5 && one_in(e, 3)) {
             q->topic_subscribe.unique_label = slice_text("name");

@@ -7,6 +7,7 @@
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_frozen.h"
 #include "tests/machine/model_inside.h"
+#include "tests/machine/model_recovery.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,16 +20,22 @@ bool episode_fail(struct episode *e, const char *what)
     return false;
 }
 
-static void keep_receipts(struct episode *e, const struct op_receive_reply *got)
+static void keep_receipt(struct episode *e, struct slice queue, struct slice receipt)
 {
-    for (uint32_t i = 0; i < got->count; i++) {
-        struct receipt_seen *r = &e->receipts[e->receipt_count++ % RECEIPTS];
+    struct receipt_seen *r = &e->receipts[e->receipt_count++ % RECEIPTS];
 
-        for (r->queue = 0; !slice_equal(got->messages[i].queue,
-                                        slice_text(e->model.queues[r->queue].name));
-             r->queue++) {
-        }
-        memcpy(r->bytes, got->messages[i].receipt.data, RECEIPT_BYTES);
+    r->queue = model_queue_of(&e->model, queue);
+    memcpy(r->bytes, receipt.data, RECEIPT_BYTES);
+}
+
+static void keep_receipts(struct episode *e, const struct op_request *q,
+                          const struct op_reply *reply)
+{
+    for (uint32_t i = 0; q->op == OP_RECEIVE && i < reply->receive.count; i++) {
+        keep_receipt(e, reply->receive.messages[i].queue, reply->receive.messages[i].receipt);
+    }
+    if (e->is_search && q->op == OP_MODIFY && q->modify.kind == MODIFY_TAKE) {
+        keep_receipt(e, q->modify.queue, reply->modify.receipt);
     }
 }
 
@@ -43,6 +50,12 @@ static void explain(struct episode *e, const struct op_error *error)
     }
 }
 
+bool episode_catch_up(struct episode *e)
+{
+    return (model_follow_groups(&e->model) || episode_fail(e, "consumer groups")) &&
+           follow_bundles(e) && compare_changed(e);
+}
+
 static bool do_one(struct episode *e, struct op_request q,
                    const struct model_config *config, struct op_reply **out)
 {
@@ -54,8 +67,10 @@ static bool do_one(struct episode *e, struct op_request q,
     if (e->verbose) {
         printf("      %s at %lld\n", op_name(q.op), (long long)e->rig.now_ms);
     }
+    model_reach_begin(&e->model, q.op);
     reply = rig_apply(&e->rig, &q);
     draw_count(&e->counts, &q, reply);
+    e->counts.served += e->model.level >= LEVEL_SERVED;
     if (e->rig.index != index) { /* a request that is not logged brings no stamp */
         model_time(&e->model, e->rig.now_ms);
     }
@@ -80,11 +95,11 @@ static bool do_one(struct episode *e, struct op_request q,
                        "the check says %d, apply does it", rc);
         return episode_fail(e, op_name(q.op));
     }
-    if (q.op == OP_RECEIVE && reply->error.status == HF_OK) {
-        keep_receipts(e, &reply->receive);
+    if (reply->error.status == HF_OK) {
+        keep_receipts(e, &q, reply);
     }
     *out = reply;
-    return follow_bundles(e);
+    return episode_catch_up(e);
 }
 
 /* What an item of a transaction is by itself; the status it ends with. */
@@ -177,6 +192,24 @@ static bool do_refused(struct episode *e, const struct op_tx *tx,
     return true;
 }
 
+static void draw_for_search(struct episode *e, struct op_request *q, struct model_config *config)
+{
+    if (draw_aimed(e, q, config)) {
+        return;
+    }
+    if (e->model.level >= 8 && one_in(e, 8)) {
+        draw_history(e, q, config);
+    } else if (e->model.level >= 6 && one_in(e, 80)) {
+        q->op = OP_RECOVER;
+        draw_recover(e, q);
+    } else if (one_in(e, 60)) {
+        (one_in(e, 2) ? draw_user : draw_recur)(e, q);
+    } else {
+        draw_request(e, q, config);
+    }
+    draw_more_fields(e, q);
+}
+
 static bool do_request(struct episode *e)
 {
     struct op_request q = {.op = OP_NOOP};
@@ -184,66 +217,13 @@ static bool do_request(struct episode *e)
     struct op_reply *reply;
     uint32_t item;
 
-    draw_request(e, &q, &config);
+    (e->is_search ? draw_for_search : draw_request)(e, &q, &config);
     if (!do_one(e, q, &config, &reply)) {
         return false;
     }
     return q.op != OP_TX || !reply->error.has_item || reply->error.status == HF_E_FROZEN ||
            model_tx_content(&e->model, &q.tx, &item) != HF_OK ||
            do_refused(e, &q.tx, &reply->error);
-}
-
-static bool fire_all(struct episode *e)
-{
-    if (e->verbose) {
-        printf("      FIRE at %lld\n", (long long)e->rig.now_ms);
-    }
-    if (e->rig.now_ms < e->model.now_ms) {
-        e->rig.now_ms = e->model.now_ms;
-    }
-    while (rig_fire(&e->rig, 0) > 0) { /* due or not, so that both have the time */
-    }
-    model_time(&e->model, e->rig.now_ms);
-    /* Before the queues, as above: a lease that ends with its run is still one. */
-    model_consumer_fire(&e->model);
-    model_recur_fire(&e->model);
-    model_redrive_fire(&e->model);
-    if (!follow_bundles(e)) {
-        return false;
-    }
-    for (int i = 0; i < MODEL_TOPICS; i++) {
-        for (int k = 0; k < 2; k++) {
-            uint32_t holder = e->model.topics[i].holder[k];
-            /* Timers that wait for a thaw spend a part of each FIRE that names them. */
-            const bool waits = k == 0 && model_has_frozen_subscriber(&e->model, &e->model.topics[i]);
-
-            while (holder != 0 && rig_fire(&e->rig, holder) > 0 && !waits) {
-            }
-        }
-        if (!e->model.topics[i].frozen && !model_timer_is_frozen(&e->model, "timers")) {
-            model_fire_history(&e->model, &e->model.topics[i]);
-        }
-        model_held_fire(&e->model, i);
-        if (!follow_bundles(e)) {
-            return false;
-        }
-    }
-    /* In one order for both: where a dead-letter queue has little room it counts who
-     * comes first. */
-    for (int i = 0; i < MODEL_QUEUES; i++) {
-        if (e->model.queues[i].exists) {
-            while (rig_fire(&e->rig, e->model.queues[i].number) > 0) {
-            }
-            model_fire(&e->model, e->model.queues[i].number);
-        }
-        if (!follow_bundles(e)) {
-            return false;
-        }
-    }
-    (void)rig_fire_due(&e->rig);
-    model_fire(&e->model, 0);
-    model_bundle_swept(&e->model);
-    return follow_bundles(e);
 }
 
 /* Right before, at, or right after the moment at which something is due; or now. */
@@ -387,14 +367,7 @@ static void raise_level(struct episode *e)
     if (e->model.level < 9 && model_once_any_outdated(&e->model)) {
         level = 8;
     }
-    if (e->verbose) {
-        printf("      LEVEL at %lld\n", (long long)e->rig.now_ms);
-    }
-    rig_level(&e->rig, level);
-    /* Frequent commits file the schedule in runs, and these are merged. */
-    e->rig.commit_every = level >= 5 && e->rig.index % 2 == 0 ? 7 : 0;
-    model_time(&e->model, e->rig.now_ms);
-    e->model.level = level;
+    leader_set_level(e, level);
 }
 
 static bool step(struct episode *e, uint64_t seed)
@@ -406,17 +379,10 @@ static bool step(struct episode *e, uint64_t seed)
     advance(e);
     dice = below(e, 1000);
     if (dice < 120) {
-        return fire_all(e);
+        return leader_fire(e);
     }
     if (dice < 125) {
-        int64_t until = e->model.now_ms + (int64_t)below(e, 5000);
-
-        if (e->verbose) {
-            printf("      GRACE at %lld\n", (long long)e->rig.now_ms);
-        }
-        rig_grace(&e->rig, until);
-        model_time(&e->model, e->rig.now_ms);
-        model_grace(&e->model, until);
+        leader_grace(e);
         return true;
     }
     if (dice < 150) {
@@ -435,9 +401,12 @@ static bool step(struct episode *e, uint64_t seed)
         return episode_verify(e);
     }
     /* Some episodes stay as the first release was. */
-    if (dice < 163 || (dice < 166 && e->model.level == LEVEL_HIGHEST - 1)) {
+    if (dice < 163 || (dice < 166 && e->model.level == LEVEL_HIGHEST - 1 && !e->is_search)) {
         raise_level(e);
         return true;
+    }
+    if (dice < 170 && e->is_search && e->model.level >= 8) {
+        return (dice < 164 ? leader_skip : dice < 167 ? leader_excuse : leader_fire_saving_space)(e);
     }
     return do_request(e);
 }
@@ -450,7 +419,25 @@ struct episode *episode_open(void)
     rig_open_at(&e->rig, LEVEL_LOWEST);
     e->rig.log = &e->log;
     model_init(&e->model);
+    e->model.machine = &e->rig.machine;
     model_time(&e->model, e->rig.now_ms);
+    return e;
+}
+
+struct episode *episode_open_search(uint64_t seed)
+{
+    struct episode *e = episode_open();
+
+    e->is_search = true;
+    e->random = seed;
+    model_name_readers(&e->model);
+    if (one_in(e, 4)) {
+        return e;
+    }
+    leader_set_level(e, LEVEL_SERVED + (uint32_t)below(e, LEVEL_HIGHEST - LEVEL_SERVED + 1));
+    if (one_in(e, 4)) { /* The clocks have been set back. */
+        e->model.date_offset_ms = e->rig.entry.date_offset_ms = (int64_t)below(e, 10000000);
+    }
     return e;
 }
 
@@ -472,12 +459,29 @@ void episode_talk(struct episode *e)
 
 bool episode_step(struct episode *e, uint64_t seed)
 {
-    return step(e, mix(seed));
+    if (!step(e, mix(seed))) {
+        return false;
+    }
+    /* Later commands could hide what a new combination has done to the indexes. A scan after
+     * each would double the time of a run. */
+    if (e->is_search && e->model.has_met_new) {
+        e->model.has_met_new = false;
+        return mix(~seed) % 8 != 0 || episode_verify(e);
+    }
+    return true;
 }
 
 bool episode_finish(struct episode *e)
 {
+    struct op_request thaw;
+    struct op_reply *reply;
+
     rig_fresh(&e->rig);
+    while (model_next_thaw(&e->model, &thaw)) {
+        if (!do_one(e, thaw, NULL, &reply)) {
+            return false;
+        }
+    }
     return episode_crash(e) && checkpoint(e);
 }
 
@@ -489,6 +493,7 @@ const char *episode_why(const struct episode *e)
 const struct draw_counts *episode_counts(struct episode *e)
 {
     e->counts.entries = e->rig.index;
+    e->counts.reach = e->model.reach;
     return &e->counts;
 }
 

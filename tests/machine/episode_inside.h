@@ -1,13 +1,18 @@
 /* episode_inside.h: what the parts of an episode share:
  *
  *   episode.c     one command after the other, crashes, copies
+ *   episode_leader.c  FIRE and the other commands that are no requests
  *   compare.c     everything that can be looked at, held against the model
+ *   compare_stored.c  each message, right after it has changed
  *   draw.c        requests about messages
  *   draw_queue.c  attributes, and requests about queues
  *   draw_group.c  requests that concentrate on one group
  *   draw_push.c   push targets, and receives for them
  *   draw_task.c   topics, redrives, recurring messages
  *   draw_held.c   timers and prepared messages of topics
+ *   draw_history.c  histories of topics, and their consumer groups
+ *   draw_fields.c messages with many fields
+ *   draw_aim.c    requests that aim at the combinations of model_reach.h
  *   draw_user.c   users, tokens, rights
  *   draw_count.c  counts of all that */
 #ifndef HF_TESTS_MACHINE_EPISODE_INSIDE_H
@@ -35,6 +40,8 @@ struct episode {
     uint64_t receipt_count;
     uint64_t random; /* of the command being drawn */
     uint32_t imports;
+    bool is_search; /* see episode_open_search */
+    uint32_t preparing; /* the goal of draw_aim.c that the last request has prepared, plus 1 */
     bool verbose;
     char why[600];
 };
@@ -72,6 +79,8 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
 struct slice draw_queue_name(struct episode *e);
 struct slice draw_cancel_attempt(struct episode *e);
 struct slice draw_key(struct episode *e);
+struct slice draw_keys(struct episode *e);
+struct slice draw_retry(struct episode *e);
 struct slice draw_filter(struct episode *e);
 /* A few attributes, in the wire's words and in the model's. */
 struct slice draw_attributes(struct episode *e, struct model_config *config);
@@ -98,10 +107,28 @@ void draw_held(struct episode *e, struct op_request *q);
 void draw_redrive(struct episode *e, struct op_request *q);
 void draw_recur(struct episode *e, struct op_request *q);
 void draw_user(struct episode *e, struct op_request *q);
+/* Only from level 8 on, and after model_name_readers. */
+void draw_history(struct episode *e, struct op_request *q, struct model_config *config);
+/* Give some messages of the request nearly all optional fields. */
+void draw_more_fields(struct episode *e, struct op_request *q);
+/* Draw a request for a combination that this episode has not reached. False: it found none. */
+bool draw_aimed(struct episode *e, struct op_request *q, struct model_config *config);
 
 /* False; `what` and the model's reason are kept. */
 bool episode_fail(struct episode *e, const char *what);
 bool episode_compare(struct episode *e);
+bool compare_changed(struct episode *e);
+/* Take over what the machine may do at a time of its choice, and read what has changed. */
+bool episode_catch_up(struct episode *e);
+
+/* Fire everything that is due. */
+bool leader_fire(struct episode *e);
+void leader_grace(struct episode *e);
+void leader_set_level(struct episode *e, uint32_t level);
+/* These three need level 8. */
+bool leader_fire_saving_space(struct episode *e);
+bool leader_excuse(struct episode *e);
+bool leader_skip(struct episode *e);
 
 /* These checks need no model, so steps/ uses them too. Each returns false if it fails. */
 bool episode_verify(struct episode *e);

@@ -1,5 +1,6 @@
 /* model.c: the reference. Where it and raftlog disagree one of them is wrong;
  * semantics.md says which. */
+#include "raftlog/command.h"
 #include "tests/machine/model_inside.h"
 #include "tests/machine/model_simple.h"
 
@@ -25,6 +26,8 @@ bool model_same_status(struct model *m, int got, int wanted)
 
 /* One is the beginning of another, and one is empty: no filter can ask for that. */
 const char *const model_tags[MODEL_TAGS] = {"", "a", "ab", "b c", ""};
+
+const char *const model_topic_names[MODEL_TOPICS] = {"t0", "t1", "t2"};
 
 #define ALL 31u
 
@@ -63,11 +66,61 @@ void model_config_defaults(struct model_config *c, uint32_t level)
 void model_init(struct model *m)
 {
     memset(m, 0, sizeof *m);
+    arena_init(&m->arena, SIZE_MAX);
     m->level = 1;
     m->next_id = 1;
     m->next_queue = 1;
     for (int i = 0; i < MODEL_QUEUES; i++) {
         (void)snprintf(m->queues[i].name, sizeof m->queues[i].name, "q%d", i);
+    }
+}
+
+void model_name_readers(struct model *m)
+{
+    /* Like the names that they replace, these sort after all others. */
+    static const char *const names[MODEL_READERS] = {"t0:a", "t0:b", "t1:a"};
+
+    for (int i = 0; i < MODEL_READERS; i++) {
+        struct model_queue *q = &m->queues[MODEL_FIRST_READER + i];
+
+        (void)snprintf(q->name, sizeof q->name, "%s", names[i]);
+    }
+}
+
+bool model_is_command(unsigned type)
+{
+    return type >= COMMAND_FIRE ? command_name((uint8_t)type) != NULL
+                                : op_name(type) != NULL && op_is_logged(type);
+}
+
+static bool has_part(const struct op_send_entry *entries, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (entries[i].bundle.data != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool model_is_malformed(const struct op_request *request)
+{
+    const struct op_send_entry *job = request->bundle_close.final_job;
+
+    switch (request->op) {
+    case OP_PUBLISH:
+        return has_part(request->publish.entries, request->publish.count);
+    case OP_RECOVER:
+        return has_part(request->recover.entries, request->recover.count);
+    case OP_TOPIC_PREPARE:
+        return has_part(request->topic_prepare.send, 1);
+    case OP_RECUR_SET:
+        return has_part(request->recur_set.template, 1);
+    case OP_BUNDLE_CLOSE:
+        return job != NULL && (has_part(job, 1) || job->delay.set || job->deliver_at.set ||
+                               job->dedup_id.data != NULL);
+    default:
+        return false;
     }
 }
 
@@ -78,7 +131,8 @@ void model_done(struct model *m)
     free(m->acked);
     free(m->recurs);
     free(m->redrives);
-    model_held_done(m);
+    free(m->held);
+    arena_done(&m->arena);
 }
 
 void model_time(struct model *m, int64_t now_ms)
@@ -270,6 +324,9 @@ static bool send_or_publish(struct model *m, const struct op_request *request,
 bool model_apply(struct model *m, const struct op_request *request,
                  const struct model_config *config, const struct op_reply *reply)
 {
+    if (model_is_malformed(request)) {
+        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
     switch (request->op) {
     case OP_FREEZE:
     case OP_THAW:

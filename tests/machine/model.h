@@ -1,16 +1,24 @@
 /* model.h: what the state machine should do, written down a second time in the
  * plainest way: arrays in memory, linear searches, no indexes, no log, no disk. It
- * shares no code with raftlog.
+ * shares no code with raftlog, and asks the machine only about choices that the contract
+ * leaves open (model_history.h, model_bundle.h).
  *
  * Each call takes a request that was applied and the reply it got, does the same to
  * the model, and says whether the reply is what it should be. */
 #ifndef HF_TESTS_MACHINE_MODEL_H
 #define HF_TESTS_MACHINE_MODEL_H
 
+#include "proto/arena.h"
 #include "proto/limits.h"
 #include "proto/op.h"
+#include "tests/machine/model_reach.h"
 
 #define MODEL_QUEUES    12 /* names q0, q1, ... */
+#define MODEL_FIRST_READER 7 /* From here on, queues can be consumer groups: model_name_readers. */
+#define MODEL_READERS   3
+#define MODEL_KEPT      LIMIT_FIRE /* messages of one history */
+#define MODEL_EXCUSES   64
+#define MODEL_ACTOR     "tester" /* The rig gives every command this name. */
 #define MODEL_SESSIONS  3
 #define MODEL_RESULTS   64
 #define MODEL_ATTEMPTS  64
@@ -87,6 +95,7 @@ struct model_user {
 extern const char *const model_groups[MODEL_GROUPS]; /* in the order of their names */
 
 extern const char *const model_tags[MODEL_TAGS];
+extern const char *const model_topic_names[MODEL_TOPICS];
 
 /* In the words of the wire, and which of model_tags pass, one bit each. */
 struct model_filter {
@@ -97,12 +106,21 @@ struct model_filter {
 
 extern const struct model_filter model_filters[MODEL_FILTERS]; /* [0]: all pass */
 
+/* The copies of a subscription with these labels have a notice. */
+#define MODEL_NOTICE_LABELS "\x81\xaamns.format\xa4JSON"
+
 #define MODEL_WHERES       9
 #define MODEL_WHERES_VALID 7
 extern const char *const model_wheres[MODEL_WHERES]; /* [0]: none */
 
 struct model_message {
     uint64_t id;
+    const struct op_send_entry *sent; /* in the model's arena */
+    uint64_t publish_id;              /* 0 = it is no copy */
+    struct slice notice;
+    bool was_held;   /* by a consumer, in any queue */
+    bool is_changed; /* since compare_changed has read it */
+    uint32_t misses; /* requests that have aimed at it since its last change */
     int64_t sent_ms;
     int64_t first_due_ms;
     int queue;
@@ -135,13 +153,16 @@ struct model_message {
         uint32_t deliveries, failures;
         int64_t at_ms;
         bool used_up; /* it had reached max_failures */
-        char error[40];
+        char error[40]; /* by which it is selected */
         uint32_t crashes;
+        const char *queue_name, *reason;
+        char last_error[40];
+        int64_t first_received_ms;
+        bool was_held;
     } letters[LIMIT_DEAD_LETTERS];
     int tag;            /* in model_tags */
     int retry_policy;   /* in model_retries */
     uint32_t body_bytes, bytes;
-    uint8_t fill;
     char dedup_id[8]; /* empty = it has none */
     char error[40];
     uint64_t bundle; /* the number of the bundle that it is a part of; 0 = none */
@@ -180,7 +201,8 @@ struct model_bundle {
     uint64_t number; /* 0 = unused */
     uint32_t queue;  /* number */
     enum bundle_state state;
-    bool waits_for_dead, has_final_job, is_cancelling, requires_success, remembers_parts;
+    const struct op_send_entry *final_job; /* NULL = it has none */
+    bool waits_for_dead, is_cancelling, requires_success, remembers_parts;
     bool may_wait; /* Its queue has been frozen since the last FIRE. */
     int64_t deadline_ms, ended_ms;
     uint64_t total, succeeded, removed, final_id;
@@ -213,7 +235,33 @@ struct model_push {
     int64_t review_ms;
 };
 
+enum backfill_state {
+    BACKFILL_OUTSIDE, /* It has no place in a history. */
+    BACKFILL_SUBSCRIBED,
+    BACKFILL_DETACHED, /* It gets new messages only from the history. */
+    BACKFILL_LEAVING   /* It was unsubscribed, and still gets what was routed until then. */
+};
+
+/* A consumer group's place in its topic's history: model_history.h. */
+struct model_backfill {
+    enum backfill_state state;
+    bool has_gap, may_rest, was_reset, is_replaying;
+    bool is_rough;       /* Its counts of this gap are estimates. */
+    bool may_lack_claim; /* It has had `on_full=delete_oldest`. */
+    int64_t until_ms;    /* The end of the gap, unless it is detached. */
+    int64_t seen_ms;
+    int64_t roomy_since_ms; /* Since then, nothing has kept it from copying. */
+    uint64_t left_at_id;
+    uint64_t copied; /* since the last response to a reset */
+    uint64_t missed; /* and not yet counted as expired */
+    /* These are as the machine says. */
+    uint64_t lag, ready, cursor_id;
+    int64_t cursor_ms, barrier_ms;
+    bool is_filling;
+};
+
 struct model_queue {
+    struct model_backfill backfill;
     struct model_push push;
     bool frozen;
     bool has_late_cancels; /* as the machine says, because purged parts can have them too */
@@ -319,21 +367,38 @@ struct model_recur {
     enum recur_overlap overlap;
     int64_t until_ms;
     uint64_t count, number, fired, skipped, last_id;
-    uint32_t body_len, priority, made_up;
-    bool has_rank;
-    int64_t rank;
-    uint8_t fill;
-    uint32_t attribute_bytes, keys;
-    int tag, group, retry_policy;
-    struct optional_ms ttl;
+    uint32_t made_up;
+    const struct op_send_entry *template; /* with the rule's key among its keys */
     uint8_t request[512]; /* that set it: the same again changes nothing */
     size_t request_len;
     int64_t due_ms, last_ms;
     int64_t postponed_ms; /* until when it waits for a frozen queue; 0 = it does not */
 };
 
+enum debt {
+    DEBT_NONE,
+    DEBT_OWED,
+    DEBT_UNDECIDED, /* The contract lets the machine choose. */
+    DEBT_EXTRA      /* It has chosen to copy the message. */
+};
+
+/* A message of a history. */
+struct model_kept {
+    uint64_t id;
+    struct message_id publish;
+    const struct op_send_entry *sent;
+    int64_t routed_ms, due_ms;
+    bool has_rank; /* The sender gave a rank or a priority. */
+    uint32_t rank;
+    bool is_recalled;
+    uint8_t debts[MODEL_QUEUES];   /* enum debt */
+    bool is_claimed[MODEL_QUEUES]; /* It was routed while that group was detached. */
+};
+
 struct model_topic {
     bool exists;
+    int64_t created_ms;
+    bool has_notice[MODEL_QUEUES];
     bool frozen;
     int filter[MODEL_QUEUES]; /* 0 = it does not subscribe; else 1 + model_filters */
     bool fallback[MODEL_QUEUES];
@@ -343,11 +408,12 @@ struct model_topic {
     uint8_t name[MODEL_QUEUES]; /* its unique label, which is one letter; 0 = none */
     uint64_t published, unrouted;
     uint32_t holder[2]; /* queue numbers: of its timers, of its prepared messages; 0 = none yet */
-    /* No queue here is named like a consumer group. test_backfill.c has the model of those. */
-    bool has_history, is_protected;
+    uint32_t history; /* its queue number; 0 = none */
+    bool is_protected, had_groups;
     int64_t keep_ms; /* 0 = never set */
-    uint32_t history_messages;
-    int64_t routed_ms[LIMIT_FIRE]; /* of those messages, the oldest first */
+    int64_t absent_after_ms;
+    struct model_kept *kept; /* the oldest first */
+    uint32_t kept_count;
     struct optional_ms check_after;
     int64_t check_interval_ms; /* 0 = never set */
     uint32_t check_max;        /* the same */
@@ -363,15 +429,17 @@ struct model_held {
     uint32_t queue;           /* one of the topic's `holder` */
     enum message_state state; /* DELETED: it has left */
     int64_t sent_ms, first_due_ms, position_ms, due_ms;
-    uint32_t checks, version;
-    struct op_send_entry entry; /* its slices are in `bytes` */
-    uint8_t *bytes;
+    int64_t first_checked_ms, checked_ms;
+    uint32_t checks, failures, version;
+    bool has_lapsed;
+    struct op_send_entry entry; /* its slices are in the model's arena */
 };
 
 enum model_stage { MODEL_RULES, MODEL_SCHEDULED, MODEL_READY };
 
 struct model_redrive {
     bool whole;
+    bool waits, is_short; /* for the lag of a consumer group; it has not got all of it */
     enum model_stage stage;
     int key; /* of the rule that is next */
     uint64_t number;
@@ -408,6 +476,18 @@ struct model_attempt {
 
 struct model {
     uint32_t level;
+    struct arena arena; /* for what messages were sent with */
+    /* Only model_follow.c reads it, for what the contract leaves to the machine. */
+    struct machine *const *machine;
+    unsigned command; /* the running one */
+    bool may_change_messages, has_met_impossible;
+    bool has_met_new; /* a combination, since the state was last verified */
+    struct reach_counts reach;
+    uint64_t met_fields[REACH_ROWS][REACH_STATES]; /* the same, one bit for each field */
+    bool saves_space; /* The running FIRE has FIRE_SAVES_SPACE. */
+    int64_t date_offset_ms;
+    int64_t excuses_ms[MODEL_EXCUSES];
+    uint32_t excuse_count;
     /* The running request has `overfill`. Its bound is never reached: test_budget has that. */
     bool overfills;
     struct model_recovery {
@@ -466,6 +546,12 @@ struct model {
 };
 
 void model_init(struct model *m);
+/* Name some queues as consumer groups of the topics. Call this before the first command. */
+void model_name_readers(struct model *m);
+/* Whether the log can hold a command of this type. */
+bool model_is_command(unsigned type);
+/* Whether a message of the request has a field that this operation does not allow. */
+bool model_is_malformed(const struct op_request *request);
 void model_done(struct model *m);
 /* Of a queue that is made at this level of the cluster. */
 void model_config_defaults(struct model_config *c, uint32_t level);
@@ -534,6 +620,7 @@ void model_hash(int i, uint8_t hash[32]);
 /* What a GET by key k<n> shows, all of it in one page. */
 bool model_check_get(struct model *m, int queue, int key, const struct op_reply *reply);
 
+uint64_t model_receipt_id(const uint8_t *receipt);
 /* The message that a receipt is of; NULL: it is gone. */
 struct model_message *model_find_receipt(struct model *m, const uint8_t *receipt);
 

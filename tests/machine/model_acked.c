@@ -23,13 +23,14 @@ static struct model_acked *oldest_due(struct model *m, int queue, int64_t from_m
     return best;
 }
 
-static struct model_acked *oldest(struct model *m, int queue, int64_t from_ms)
+struct model_acked *model_acked_oldest(struct model *m, int queue, int64_t from_ms)
 {
     return oldest_due(m, queue, from_ms, 0);
 }
 
-static void take_away(struct model *m, struct model_acked *a)
+static void take_away(struct model *m, struct model_acked *a, enum act act)
 {
+    model_reach(m, act, MESSAGE_ACKED, a->message.sent);
     *a = m->acked[--m->acked_count];
 }
 
@@ -71,7 +72,7 @@ void model_acked(struct model *m, const struct model_message *msg)
     m->acked[m->acked_count].skipped = false;
     m->acked[m->acked_count++].acked_ms = m->now_ms;
     for (int i = 0; i < 4 && is_over_space(m, queue); i++) { /* the rest at FIRE */
-        take_away(m, oldest(m, queue, 0));
+        take_away(m, model_acked_oldest(m, queue, 0), ACT_FORGET_ACKED);
     }
 }
 
@@ -80,31 +81,31 @@ void model_acked_fire(struct model *m, int queue)
     int64_t past = m->now_ms - m->queues[queue].config.retain_acked;
     struct model_acked *a;
 
-    while ((a = oldest(m, queue, 0)) != NULL &&
+    while ((a = model_acked_oldest(m, queue, 0)) != NULL &&
            (a->acked_ms <= past || is_over_space(m, queue))) {
-        take_away(m, a);
+        take_away(m, a, ACT_FORGET_ACKED);
     }
 }
 
-uint64_t model_acked_purge(struct model *m, int queue, int64_t before_ms)
+uint64_t model_acked_purge(struct model *m, int queue, int64_t before_ms, enum act act)
 {
     uint64_t n = 0;
     struct model_acked *a;
 
-    while ((a = oldest(m, queue, 0)) != NULL && a->acked_ms < before_ms) {
-        take_away(m, a);
+    while ((a = model_acked_oldest(m, queue, 0)) != NULL && a->acked_ms < before_ms) {
+        take_away(m, a, act);
         n++;
     }
     return n;
 }
 
 /* As if it had just come. */
-static void come_back(struct model *m, struct model_acked *a)
+static void come_back(struct model *m, struct model_acked *a, enum act act)
 {
     struct model_message *msg = model_make_message(m);
 
     *msg = a->message;
-    take_away(m, a);
+    take_away(m, a, act);
     msg->due_ms = 0;
     msg->position_ms = m->now_ms;
     msg->first_received_ms = 0;
@@ -122,7 +123,7 @@ static void come_back(struct model *m, struct model_acked *a)
     model_once_take(m, msg);
 }
 
-static struct model_acked *find(struct model *m, int queue, uint64_t id)
+struct model_acked *model_acked_find(struct model *m, int queue, uint64_t id)
 {
     for (uint32_t i = 0; i < m->acked_count; i++) {
         if (m->acked[i].message.queue == queue && m->acked[i].message.id == id) {
@@ -141,7 +142,7 @@ static int full(const struct model *m, const struct model_acked *a)
 static bool replay_one(struct model *m, int queue, uint64_t id,
                        const struct op_reply *reply)
 {
-    struct model_acked *a = find(m, queue, id);
+    struct model_acked *a = model_acked_find(m, queue, id);
 
     if (a == NULL) {
         return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
@@ -152,7 +153,7 @@ static bool replay_one(struct model *m, int queue, uint64_t id,
     if (model_once_taken(m, queue, &a->message)) {
         return model_same_status(m, reply->error.status, HF_E_IN_USE);
     }
-    come_back(m, a);
+    come_back(m, a, ACT_REPLAY_ONE);
     return model_same_status(m, reply->error.status, HF_OK) &&
            (reply->count.count == 1 || model_differ(m, "one message is not one"));
 }
@@ -172,6 +173,9 @@ bool model_replay(struct model *m, const struct op_replay *op,
     if (queue < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
+    if (model_backfill_takes_replay(m, queue, op)) {
+        return model_backfill_replay(m, queue, op, reply);
+    }
     if (m->queues[queue].config.retain_acked == 0 &&
         model_count_acked(m, queue, &bytes) == 0) {
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
@@ -188,7 +192,7 @@ bool model_replay(struct model *m, const struct op_replay *op,
             status = n == 0 ? full(m, a) : HF_OK;
             break;
         } else {
-            come_back(m, a);
+            come_back(m, a, ACT_REPLAY_RANGE);
             n++;
         }
     }
@@ -207,10 +211,11 @@ bool model_replay(struct model *m, const struct op_replay *op,
 bool model_check_acked(struct model *m, int queue, const struct op_receive_reply *page)
 {
     const struct model_acked *last = NULL;
+    uint64_t bytes;
 
     for (uint32_t n = 0; n < page->count; n++) {
         const struct model_acked *next = NULL;
-        struct model_message shown;
+        struct model_shown shown;
 
         for (uint32_t i = 0; i < m->acked_count; i++) {
             const struct model_acked *a = &m->acked[i];
@@ -227,19 +232,15 @@ bool model_check_acked(struct model *m, int queue, const struct op_receive_reply
             return model_differ(m, "message %llu is not kept",
                                 (unsigned long long)page->messages[n].id.low);
         }
-        shown = next->message;
-        shown.state = MESSAGE_ACKED;
-        shown.due_ms = 0;
-        if (!model_check_delivery(m, &shown, &page->messages[n])) {
+        model_describe(m, &next->message, &shown);
+        shown.message.state = MESSAGE_ACKED;
+        shown.message.next_visible_at = shown.message.leased_since = 0;
+        shown.message.acked_at = next->acked_ms;
+        if (!model_same_message(m, &shown.message, &page->messages[n])) {
             return false;
-        }
-        if (page->messages[n].acked_at != next->acked_ms) {
-            return model_differ(m, "message %llu was acked at %lld, not %lld",
-                                (unsigned long long)next->message.id,
-                                (long long)next->acked_ms,
-                                (long long)page->messages[n].acked_at);
         }
         last = next;
     }
-    return true;
+    return page->count == model_count_acked(m, queue, &bytes) ||
+           model_differ(m, "a peek shows only %u acked messages", page->count);
 }

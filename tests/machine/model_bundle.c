@@ -12,6 +12,8 @@
 #include <stdlib.h>
 
 #define DAY_MS 86400000
+/* The four attributes that a final job gets take at most this many bytes. */
+#define ADDED_BYTES 82U
 /* The draws turn to the next name after this many entries of the log. */
 #define ENTRIES_PER_NAME 150U
 
@@ -50,6 +52,19 @@ static struct model_bundle *bundle_of(struct model *m, const struct model_messag
         }
     }
     return NULL;
+}
+
+void model_bundle_describe(const struct model *m, const struct model_message *msg,
+                           struct op_message *out)
+{
+    for (int i = 0; msg->bundle != 0 && i < MODEL_BUNDLES; i++) {
+        const struct model_queue *q = &m->queues[queue_of_place(i)];
+
+        if (m->bundles[i].number == msg->bundle && is_there(m, i)) {
+            out->bundle = msg->sent->bundle;
+            out->bundle_queue = slice_text(q->name);
+        }
+    }
 }
 
 static bool is_dead(const struct model_message *msg)
@@ -96,16 +111,21 @@ void model_bundle_purge(struct model *m, int queue, int64_t before_ms)
 
 /* ---- drawing ---- */
 
-static struct slice draw_name(struct episode *e, struct slice *queue)
+static struct slice name_of_place(struct episode *e, int place, struct slice *queue)
 {
-    const int place =
-        (int)((e->rig.index / ENTRIES_PER_NAME + below(e, 2)) % MODEL_BUNDLES);
     char *name = arena_get(&e->rig.arena, 16);
 
     CHECK(name != NULL);
     (void)snprintf(name, 16, "b%02d", place);
     *queue = slice_text(e->model.queues[queue_of_place(place)].name);
     return slice_text(name);
+}
+
+static struct slice draw_name(struct episode *e, struct slice *queue)
+{
+    return name_of_place(
+        e, (int)((e->rig.index / ENTRIES_PER_NAME + below(e, 2)) % MODEL_BUNDLES),
+        queue);
 }
 
 static void draw_part(struct episode *e, struct slice queue,
@@ -115,6 +135,21 @@ static void draw_part(struct episode *e, struct slice queue,
         entry->bundle = draw_name(e, &entry->bundle_queue);
         if (slice_equal(queue, entry->bundle_queue) && one_in(e, 2)) {
             entry->bundle_queue = (struct slice){0};
+        }
+    }
+}
+
+void draw_open_part(struct episode *e, struct op_send_entry *entry)
+{
+    const uint64_t first = below(e, MODEL_BUNDLES);
+
+    for (uint64_t i = 0; i < MODEL_BUNDLES && entry->bundle.data == NULL; i++) {
+        const int place = (int)((first + i) % MODEL_BUNDLES);
+        const struct model_bundle *b = &e->model.bundles[place];
+
+        if (is_there(&e->model, place) && b->state == BUNDLE_OPEN &&
+            b->id_count < MODEL_BUNDLE_IDS / 2) {
+            entry->bundle = name_of_place(e, place, &entry->bundle_queue);
         }
     }
 }
@@ -191,6 +226,21 @@ static int open_bundle(struct model *m, int queue, const struct op_bundle_open *
     return HF_OK;
 }
 
+/* It must have room for the name of its bundle as a key, and for the largest counts. */
+static int final_job_verdict(const struct model *m, int queue,
+                             const struct op_send_entry *job)
+{
+    struct op_send_entry largest = *job;
+
+    largest.attributes.len =
+        (job->attributes.len > 0 ? job->attributes.len : 1) + ADDED_BYTES;
+    if ((job->keys.len > 0 && (job->keys.data[0] & 0xfU) == LIMIT_KEYS) ||
+        !model_retry_fits(&m->queues[queue].config, model_retry_of(job->retry))) {
+        return HF_E_INVALID_ARGUMENT;
+    }
+    return model_entry_is_too_large(m, queue, &largest) ? HF_E_TOO_LARGE : HF_OK;
+}
+
 static int close_bundle(struct model *m, int queue, const struct op_bundle_close *op)
 {
     struct model_bundle *b = find(m, queue, op->bundle);
@@ -201,12 +251,11 @@ static int close_bundle(struct model *m, int queue, const struct op_bundle_close
     if (b->state != BUNDLE_OPEN) {
         return b->state > BUNDLE_FINISHED ? HF_E_BUNDLE_ENDED : HF_OK;
     }
-    /* The body has 4 bytes, and the four attributes have at most 84. */
-    if (op->final_job != NULL && model_is_too_large(m, queue, 4 + 84)) {
-        return HF_E_TOO_LARGE;
+    if (op->final_job != NULL && final_job_verdict(m, queue, op->final_job) != HF_OK) {
+        return final_job_verdict(m, queue, op->final_job);
     }
     b->state = BUNDLE_CLOSED;
-    b->has_final_job = op->final_job != NULL;
+    b->final_job = op->final_job != NULL ? model_keep_entry(m, op->final_job) : NULL;
     return HF_OK;
 }
 
@@ -447,6 +496,7 @@ void model_bundle_cancel_late(struct model *m, uint32_t queue_number)
         if (m->queues[msg->queue].frozen) {
             msg->cancelled_in = m->queues[msg->queue].number;
         } else {
+            model_meet(m, ACT_CANCEL_PART, msg);
             model_remember(m, msg->id, GONE_CANCELLED, 0);
             model_take_away(m, msg);
         }
@@ -460,6 +510,7 @@ void model_bundle_fire(struct model *m, int queue)
 
     while (queue < 2 && (b = next_cancelling(m, queue)) != NULL) {
         while ((msg = next_to_cancel(m, b)) != NULL) {
+            model_meet(m, ACT_CANCEL_PART, msg);
             model_remember(m, msg->id, GONE_CANCELLED, 0);
             model_take_away(m, msg);
         }
@@ -516,46 +567,43 @@ static const struct op_reply *ask(struct episode *e, const struct op_request *re
     return reply;
 }
 
-static bool has_counts(const struct op_message *job, const struct op_bundle_info *info)
+/* Append the attributes of a final job: its own, and those that the bundle adds. */
+static void pack_attributes(struct slice own, const struct op_bundle_info *info,
+                            struct op_buffer *out)
 {
-    struct op_buffer expected = {0};
-    bool is_same;
-
-    pack_map(&expected, 4);
-    pack_text(&expected, slice_text("bundle"));
-    pack_text(&expected, info->bundle);
-    pack_text(&expected, slice_text("bundle_succeeded"));
-    pack_uint(&expected, info->succeeded);
-    pack_text(&expected, slice_text("bundle_dead"));
-    pack_uint(&expected, info->dead);
-    pack_text(&expected, slice_text("bundle_removed"));
-    pack_uint(&expected, info->removed);
-    is_same = slice_equal(job->attributes, slice_of(expected.data, expected.len));
-    op_buffer_done(&expected);
-    return is_same;
+    pack_map(out, own.len > 0 ? 4 + (own.data[0] & 0xfU) : 4);
+    if (own.len > 0) {
+        op_buffer_append(out, own.data + 1, own.len - 1);
+    }
+    pack_text(out, slice_text("bundle"));
+    pack_text(out, info->bundle);
+    pack_text(out, slice_text("bundle_succeeded"));
+    pack_uint(out, info->succeeded);
+    pack_text(out, slice_text("bundle_dead"));
+    pack_uint(out, info->dead);
+    pack_text(out, slice_text("bundle_removed"));
+    pack_uint(out, info->removed);
 }
 
 /* The machine has sent a message that the model does not have yet. */
-static bool add_final_job(struct episode *e, int place,
-                          const struct op_bundle_info *info)
+static bool add_final_job(struct model *m, int place, const struct op_bundle_info *info)
 {
-    struct model *m = &e->model;
+    const struct op_send_entry *job = m->bundles[place].final_job;
     const int queue = queue_of_place(place);
-    const struct op_request get = {.op = OP_GET,
-                                   .get = {.queue = slice_text(m->queues[queue].name),
-                                           .has_id = true,
-                                           .id = info->final_id}};
-    const struct op_reply *reply = ask(e, &get);
-    struct op_send_entry entry = {.body = slice_text("ffff")};
+    struct op_send_entry entry = *job;
+    struct op_buffer attributes = {0};
     int64_t due_ms = 0;
 
-    if (reply->error.status != HF_OK || info->final_id.low != m->next_id ||
-        !has_counts(reply->receive.messages, info)) {
-        return model_differ(m, "the final job of b%02d is missing or wrong", place);
+    if (info->final_id.low != m->next_id) {
+        return model_differ(m, "the final job of b%02d has the wrong id", place);
     }
-    entry.attributes = reply->receive.messages->attributes;
-    (void)model_when(m, queue, &entry, &due_ms);
-    model_store_message(m, queue, &entry, due_ms);
+    pack_attributes(job->attributes, info, &attributes);
+    entry.attributes = slice_of(attributes.data, attributes.len);
+    entry.keys = model_keys_with(m, job->keys, info->bundle);
+    (void)model_when(m, queue, &(struct op_send_entry){0}, &due_ms);
+    model_reach(m, ACT_FINAL_JOB, model_store_message(m, queue, &entry, due_ms)->state,
+                job);
+    op_buffer_done(&attributes);
     return true;
 }
 
@@ -588,7 +636,7 @@ static bool follow(struct episode *e, int place, const struct op_bundle_info *in
     if (is_complete && info->state == BUNDLE_FINISHED) {
         end(m, b, BUNDLE_FINISHED);
         b->final_id = info->final_id.low;
-        return b->has_final_job ? add_final_job(e, place, info) : b->final_id == 0;
+        return b->final_job != NULL ? add_final_job(m, place, info) : b->final_id == 0;
     }
     if (info->state != b->state || info->final_id.low != b->final_id) {
         return model_differ(m, "b%02d is in state %d, should be %d", place,

@@ -13,6 +13,8 @@ struct episode;
 
 /* Sometimes replace the request by one on a bundle, or make parts of its messages. */
 void draw_bundles(struct episode *e, struct op_request *q);
+/* Make the message a part of a bundle that takes parts, if one is found. */
+void draw_open_part(struct episode *e, struct op_send_entry *entry);
 
 bool model_bundle_apply(struct model *m, const struct op_request *q,
                         const struct op_reply *reply);
@@ -30,6 +32,9 @@ void model_bundle_join(struct model *m, struct model_message *msg,
 /* As model_job_ends. */
 void model_bundle_leave(struct model *m, struct model_message *msg,
                         enum gone_reason reason);
+/* Fill in the bundle of a part. */
+void model_bundle_describe(const struct model *m, const struct model_message *msg,
+                           struct op_message *out);
 bool model_has_bundles(const struct model *m, int queue);
 void model_bundle_cancel_late(struct model *m, uint32_t queue_number);
 void model_bundle_fire(struct model *m, int queue);

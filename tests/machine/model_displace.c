@@ -71,6 +71,7 @@ void model_displace(struct model *m, int queue, uint64_t bytes)
     for (uint32_t n = victims(m, queue, bytes, &freed); n > 0; n--) {
         struct model_message *msg = oldest(m, queue, NULL);
 
+        model_meet(m, ACT_DISPLACE, msg);
         q->displaced++;
         if (q->config.on_full == DELETES) {
             model_remember(m, msg->id, GONE_PURGED, 0);
@@ -78,8 +79,7 @@ void model_displace(struct model *m, int queue, uint64_t bytes)
         } else {
             model_leave(m, msg);
             q->dead_lettered++;
-            model_dead_letter(m, msg, to, false);
-            memcpy(msg->letters[0].error, "displaced", sizeof "displaced");
+            model_dead_letter(m, msg, to, MODEL_DISPLACED);
         }
     }
 }

@@ -94,9 +94,19 @@ static bool goes_first(const struct model_message *a, const struct model_message
     return x != y ? x < y : a->id < b->id;
 }
 
-/* The first whose time is before that, of those that came to the queue before an id. */
+bool model_came_before(const struct model *m, const struct model_message *msg,
+                       struct model_moment moment)
+{
+    const bool is_late_copy = m->queues[msg->queue].backfill.state != BACKFILL_OUTSIDE &&
+                              msg->publish_id != 0 && msg->arrival == 0 &&
+                              (msg->state == MESSAGE_SCHEDULED || msg->position_ms <= moment.ms);
+
+    return (msg->arrival != 0 ? msg->arrival : is_late_copy ? msg->publish_id : msg->id) < moment.id;
+}
+
+/* The first whose time is before that, of those that came to the queue before a moment. */
 static struct model_message *first_of(struct model *m, int queue, enum step step,
-                                      int64_t before_ms, uint64_t before_id)
+                                      int64_t before_ms, struct model_moment came)
 {
     uint32_t last_rank = m->level >= 4 ? LIMIT_PRIORITY + 1 : UINT32_MAX;
     struct model_message *best = NULL;
@@ -106,7 +116,7 @@ static struct model_message *first_of(struct model *m, int queue, enum step step
 
         if (msg->queue == queue && is_of(msg, step) &&
             time_of(msg, step) < before_ms &&
-            (msg->arrival != 0 ? msg->arrival : msg->id) < before_id &&
+            model_came_before(m, msg, came) &&
             (best == NULL || goes_first(msg, best, step, last_rank))) {
             best = msg;
         }
@@ -116,13 +126,16 @@ static struct model_message *first_of(struct model *m, int queue, enum step step
 
 static void fire_steps(struct model *m, int queue, int step, int last)
 {
+    const struct model_moment ever = {UINT64_MAX, INT64_MAX};
+
     for (; step <= last; step++) {
         int64_t before_ms =
             m->now_ms + 1 -
             (step >= READY_OVER ? m->queues[queue].config.retention : 0);
         struct model_message *msg;
 
-        while ((msg = first_of(m, queue, (enum step)step, before_ms, UINT64_MAX)) != NULL) {
+        while ((msg = first_of(m, queue, (enum step)step, before_ms, ever)) != NULL) {
+            model_meet(m, step == COMES_DUE ? ACT_COME_DUE : ACT_EXPIRE, msg);
             if (step == COMES_DUE) {
                 model_leave(m, msg);
                 msg->due_ms = 0;
@@ -162,6 +175,17 @@ static bool is_stranded(const struct model_config *c, const struct model_message
                              (msg->group == 0 || c->on_group_dead == 0));
 }
 
+static enum model_cause cause_of(const struct model_config *c, const struct model_message *msg)
+{
+    if (strcmp(msg->error, "expired") == 0) {
+        return MODEL_EXPIRED;
+    }
+    if (model_has_crashed_too_often(c, msg)) {
+        return MODEL_CRASHED;
+    }
+    return model_is_given_up(c, msg) ? MODEL_USED_UP : MODEL_REJECTED;
+}
+
 void model_stranded_fire(struct model *m, int queue)
 {
     struct model_queue *q = &m->queues[queue];
@@ -170,7 +194,7 @@ void model_stranded_fire(struct model *m, int queue)
 
     while (q->unparking) {
         struct model_message *next = NULL;
-        bool has_other_cause;
+        enum model_cause cause;
 
         for (uint32_t i = 0; i < m->count; i++) {
             struct model_message *msg = &m->messages[i];
@@ -186,14 +210,14 @@ void model_stranded_fire(struct model *m, int queue)
             return;
         }
         last = *next;
-        has_other_cause = strcmp(next->error, "expired") == 0 ||
-                          model_has_crashed_too_often(&q->config, next);
+        cause = cause_of(&q->config, next);
         if (to >= 0 && !model_is_full(m, to, next->bytes)) {
+            model_meet(m, ACT_UNSTRAND, next);
             model_leave(m, next);
-            model_dead_letter(m, next, to,
-                              !has_other_cause && model_is_given_up(&q->config, next));
+            model_dead_letter(m, next, to, cause);
         } else if (q->config.dead_letter[0] == '\0' && q->config.max_failures == 0 &&
-                   !has_other_cause) {
+                   cause == MODEL_REJECTED) {
+            model_meet(m, ACT_UNSTRAND, next);
             model_leave(m, next);
             model_enter(m, next, MESSAGE_READY);
         }
@@ -211,15 +235,20 @@ uint64_t model_purge_some(struct model *m, int queue, const struct op_queue_purg
                  {MESSAGE_READY, GROUPED_OVER}};
     int64_t before_ms = op->before.set ? op->before.value : INT64_MAX;
     int64_t recent_ms = before_ms; /* of what became ready or was acked later */
-    uint64_t before_id = UINT64_MAX;
+    struct model_moment began = {m->next_id, m->now_ms};
     uint32_t states = op->states == 0 ? PURGE_STATES : op->states;
     uint64_t n = 0;
 
     if (op->cursor.data != NULL) {
-        int64_t began_ms = bytes_get_i64(op->cursor.data + 9);
+        began = (struct model_moment){bytes_get_u64(op->cursor.data + 1),
+                                      bytes_get_i64(op->cursor.data + 9)};
+        recent_ms = before_ms <= began.ms ? before_ms : began.ms + 1;
+    }
+    if ((states & 1u << MESSAGE_READY) != 0) {
+        const int64_t ready_ms = recent_ms <= m->now_ms ? recent_ms : m->now_ms + 1;
 
-        before_id = bytes_get_u64(op->cursor.data + 1);
-        recent_ms = before_ms <= began_ms ? before_ms : began_ms + 1;
+        n = model_backfill_purge_some(
+            m, queue, (states & 1u << MESSAGE_SCHEDULED) != 0 ? before_ms : ready_ms, began.id);
     }
     for (int i = 0; i < 4; i++) {
         bool recent = walks[i].state == MESSAGE_READY &&
@@ -228,14 +257,15 @@ uint64_t model_purge_some(struct model *m, int queue, const struct op_queue_purg
 
         while ((states & 1u << walks[i].state) != 0 &&
                (msg = first_of(m, queue, walks[i].step, recent ? recent_ms : before_ms,
-                               before_id)) != NULL) {
+                               began)) != NULL) {
+            model_meet(m, ACT_PURGE_SOME, msg);
             model_remember(m, msg->id, GONE_PURGED, 0);
             model_take_away(m, msg);
             n++;
         }
     }
     if ((states & 1u << MESSAGE_ACKED) != 0) {
-        n += model_acked_purge(m, queue, recent_ms);
+        n += model_acked_purge(m, queue, recent_ms, ACT_PURGE_SOME);
     }
     m->queues[queue].purged += n;
     return n;

@@ -207,6 +207,7 @@ static bool change_dead(struct model *m, int queue, struct model_message *msg,
         return false;
     }
     if (!retries) {
+        model_meet(m, ACT_DELETE, msg);
         model_remember(m, msg->id, GONE_CANCELLED, 0);
         model_take_away(m, msg);
         return true;
@@ -226,6 +227,7 @@ static bool change_dead(struct model *m, int queue, struct model_message *msg,
         model_is_too_large_to_move(m, queue, msg)) {
         return false;
     }
+    model_meet(m, ACT_RETRY, msg);
     model_leave(m, msg);
     msg->epoch++;
     msg->redriven_ms = m->now_ms;
@@ -243,6 +245,7 @@ static bool change(struct model *m, int queue, struct model_message *msg,
         return change_dead(m, queue, msg, q->op == OP_FAILED_RETRY);
     }
     if (q->retrying_change.kind == RETRYING_PARK) {
+        model_meet(m, ACT_PARK, msg);
         model_leave(m, msg);
         msg->retry = false;
         msg->due_ms = 0;

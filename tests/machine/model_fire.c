@@ -32,14 +32,36 @@ void model_clear_suspicion(struct model_message *msg)
     msg->crashes = 0;
 }
 
-void model_dead_letter(struct model *m, struct model_message *msg, int to, bool used_up)
+void model_dead_letter(struct model *m, struct model_message *msg, int to,
+                       enum model_cause cause)
 {
+    static const char *const reasons[] = {[MODEL_USED_UP] = "max_failures",
+                                          [MODEL_CRASHED] = "max_crashes",
+                                          [MODEL_REJECTED] = "rejected",
+                                          [MODEL_EXPIRED] = "expired",
+                                          [MODEL_DISPLACED] = "displaced"};
+    const struct model_queue *q = &m->queues[msg->queue];
+    struct model_letter *letter = &msg->letters[0];
+
     memmove(msg->letters + 1, msg->letters, sizeof msg->letters - sizeof *msg->letters);
-    msg->letters[0] = (struct model_letter){m->queues[msg->queue].number, msg->deliveries,
-                                            msg->failures, m->now_ms, used_up, "", msg->crashes};
-    memcpy(msg->letters[0].error, msg->error, sizeof msg->error);
+    *letter = (struct model_letter){
+        .queue = q->number,
+        .queue_name = q->name,
+        .reason = cause == MODEL_USED_UP && q->config.by_deliveries ? "max_deliveries"
+                                                                    : reasons[cause],
+        .deliveries = msg->deliveries,
+        .failures = msg->failures,
+        .crashes = msg->crashes,
+        .at_ms = m->now_ms,
+        .first_received_ms = m->level >= 8 ? msg->first_received_ms : 0,
+        .was_held = msg->was_held,
+        .used_up = cause == MODEL_USED_UP};
+    memcpy(letter->last_error, msg->error, sizeof msg->error);
+    (void)snprintf(letter->error, sizeof letter->error, "%s",
+                   cause >= MODEL_EXPIRED ? reasons[cause] : msg->error);
     model_arrive(m, msg, to);
     msg->is_dead_letter = true;
+    model_meet(m, ACT_DEAD_LETTER, msg);
 }
 
 bool model_give_up(struct model *m, struct model_message *msg, enum model_cause cause)
@@ -57,10 +79,7 @@ bool model_give_up(struct model *m, struct model_message *msg, enum model_cause 
         model_enter(m, msg, MESSAGE_PARKED);
         return false;
     }
-    model_dead_letter(m, msg, to, cause == MODEL_USED_UP);
-    if (cause == MODEL_EXPIRED) {
-        (void)snprintf(msg->letters[0].error, sizeof msg->error, "expired");
-    }
+    model_dead_letter(m, msg, to, cause);
     return true;
 }
 
@@ -93,9 +112,11 @@ void model_arrive_at(struct model *m, struct model_message *msg, int queue, int6
 static int64_t backoff_ends_ms(const struct model *m, const struct model_message *msg)
 {
     struct queue_config fixed = {.value = {[QUEUE_retry] = RETRY_FIXED}};
+    struct model_message failed = *msg;
 
+    failed.failures += msg->failures == 0; /* An excused first attempt waits as a failed one. */
     fixed.value[QUEUE_retry_initial] = fixed.value[QUEUE_retry_max] =
-        model_retry_base(m, msg, &fixed.value[QUEUE_retry_jitter]);
+        model_retry_base(m, &failed, &fixed.value[QUEUE_retry_jitter]);
     return msg->due_ms + retry_delay_ms(&fixed, 1, (uint64_t)msg->due_ms, msg->id);
 }
 
@@ -106,12 +127,25 @@ static int64_t crash_wait_minutes(uint32_t crashes)
     return crashes < sizeof minutes / sizeof minutes[0] ? minutes[crashes] : 1440;
 }
 
+bool model_is_excused(const struct model *m, int64_t leased_ms)
+{
+    for (uint32_t i = 0; i < m->excuse_count; i++) {
+        if (leased_ms >= m->excuses_ms[i] - 1000 && leased_ms <= m->excuses_ms[i] + 1000) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void lapse(struct model *m, struct model_message *msg)
 {
     struct model_queue *q = &m->queues[msg->queue];
-    const bool crashes = msg->alone && (!msg->excused || msg->expiries >= 2);
+    bool crashes;
     bool is_fatal;
 
+    model_meet(m, model_is_excused(m, msg->since_ms) ? ACT_LAPSE_EXCUSED : ACT_LAPSE, msg);
+    msg->excused = msg->excused || model_is_excused(m, msg->since_ms);
+    crashes = msg->alone && (!msg->excused || msg->expiries >= 2);
     msg->crashes += crashes;
     msg->alone = false;
     is_fatal = model_has_crashed_too_often(&q->config, msg);
@@ -140,7 +174,7 @@ static struct model_message *first_lapsed(struct model *m, uint32_t queue_number
 {
     struct model_message *best = NULL;
 
-    for (uint32_t i = 0; i < m->count && m->grace_ms <= m->now_ms; i++) {
+    for (uint32_t i = 0; i < m->count && m->grace_ms <= m->now_ms && !m->saves_space; i++) {
         struct model_message *msg = &m->messages[i];
 
         if (m->queues[msg->queue].number == queue_number &&

@@ -9,8 +9,6 @@ const char *const model_features[MODEL_FEATURES] = {
     "recurring", "redrive",       "sweep",      "RECEIVE",  "consumer-sessions",
     "TX"};
 
-static const char *const topic_names[MODEL_TOPICS] = {"t0", "t1", "t2"};
-
 /* Queues, topics and features are numbered in one row. */
 #define FIRST_TOPIC   MODEL_QUEUES
 #define FIRST_FEATURE (FIRST_TOPIC + MODEL_TOPICS)
@@ -31,8 +29,8 @@ static struct op_thaw names_of(const struct model *m, int subject)
         return (struct op_thaw){.queue = slice_text(m->queues[subject].name)};
     }
     if (subject < FIRST_FEATURE) {
-        return (struct op_thaw){.topic =
-                                    slice_text(topic_names[subject - FIRST_TOPIC])};
+        return (struct op_thaw){
+            .topic = slice_text(model_topic_names[subject - FIRST_TOPIC])};
     }
     return (struct op_thaw){.feature =
                                 slice_text(model_features[subject - FIRST_FEATURE])};
@@ -265,6 +263,26 @@ bool model_freeze(struct model *m, const struct op_request *q,
             model_differ(m, "`existed` is wrong"));
 }
 
+void model_skip(struct model *m, struct slice queue, struct slice feature)
+{
+    const int subject = model_queue_of(m, queue);
+
+    *flag_of(m, subject >= 0 ? subject
+                             : subject_of(m, (struct op_thaw){.feature = feature})) =
+        true;
+}
+
+bool model_next_thaw(struct model *m, struct op_request *q)
+{
+    for (int subject = 0; subject < SUBJECTS; subject++) {
+        if (*flag_of(m, subject)) {
+            *q = (struct op_request){.op = OP_THAW, .thaw = names_of(m, subject)};
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- what other parts of the model ask ---- */
 
 bool model_timer_is_frozen(const struct model *m, const char *name)
@@ -316,19 +334,67 @@ int model_dead_letter_queue(const struct model *m, int queue)
 
 /* ---- the export ---- */
 
-/* Returns false if the message is not as in the model. `live` counts those that the model has. */
+/* The export of a consumer group ends with the messages that wait for it in the history. */
+static bool check_owed(struct model *m, int queue, const struct op_message *got)
+{
+    const struct model_topic *t = model_backfill_topic(m, queue);
+    const struct model_kept *kept =
+        t != NULL ? model_history_find(t, got->id.low) : NULL;
+    struct op_message wanted;
+
+    if (kept == NULL || kept->debts[queue] == DEBT_NONE || kept->is_recalled) {
+        return model_differ(m, "message %llu is exported",
+                            (unsigned long long)got->id.low);
+    }
+    wanted = model_describe_sent(
+        kept->sent, (int64_t)(kept->publish.high >> 16), kept->id,
+        kept->has_rank ? kept->rank : (uint32_t)m->queues[queue].config.priority);
+    wanted.queue = slice_text(m->queues[queue].name);
+    wanted.topic_message_id = kept->publish;
+    wanted.state = kept->due_ms > m->now_ms ? MESSAGE_SCHEDULED : MESSAGE_READY;
+    wanted.next_visible_at = kept->due_ms > m->now_ms ? kept->due_ms : 0;
+    return model_same_message(m, &wanted, got);
+}
+
+static uint64_t count_owed(struct model *m, int queue)
+{
+    const struct model_topic *t = model_backfill_topic(m, queue);
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; t != NULL && i < t->kept_count; i++) {
+        count +=
+            t->kept[i].debts[queue] != DEBT_NONE && !t->kept[i].is_recalled ? 1 : 0;
+    }
+    return count;
+}
+
+/* Returns false if the message is not as in the model. `live` counts those that are not acked. */
 static bool check_exported(struct model *m, int queue, const struct op_message *got,
                            uint64_t *live)
 {
     const struct model_message *msg = model_find(m, got->id.low);
+    struct model_shown shown;
+    struct op_message *wanted = &shown.message;
 
-    if (msg == NULL) {
-        return got->state == MESSAGE_ACKED;
+    if (msg == NULL && got->state == MESSAGE_ACKED) {
+        return true;
     }
     ++*live;
-    return msg->queue == queue && got->body.len == msg->body_bytes &&
-           (got->state == MESSAGE_DELETED ||
-            (got->state == msg->state && got->deliveries == msg->deliveries));
+    if (msg == NULL) {
+        return check_owed(m, queue, got);
+    }
+    model_meet(m, ACT_EXPORT, msg);
+    model_describe(m, msg, &shown);
+    wanted->version = wanted->dead_letter_count = 0;
+    if (got->state == MESSAGE_DELETED) { /* It has not found the message's place. */
+        return (msg->queue == queue && slice_equal(got->body, wanted->body) &&
+                slice_equal(got->attributes, wanted->attributes) &&
+                slice_equal(got->tag, wanted->tag) &&
+                slice_equal(got->keys, wanted->keys)) ||
+               model_differ(m, "message %llu has another content",
+                            (unsigned long long)msg->id);
+    }
+    return model_same_message(m, wanted, got);
 }
 
 bool compare_export(struct episode *e, int queue)
@@ -344,7 +410,8 @@ bool compare_export(struct episode *e, int queue)
         struct op_reply reply = {.op = OP_FROZEN_EXPORT};
 
         machine_read(e->rig.machine, &request, e->rig.now_ms, &e->rig.arena, &reply);
-        agrees = reply.error.status == HF_OK && reply.frozen_export.skipped == 0;
+        agrees = (reply.error.status == HF_OK && reply.frozen_export.skipped == 0) ||
+                 model_differ(&e->model, "it has failed, or skipped messages");
         for (uint32_t i = 0; agrees && i < reply.frozen_export.count; i++) {
             agrees = check_exported(&e->model, queue, &reply.frozen_export.messages[i],
                                     &live);
@@ -357,9 +424,10 @@ bool compare_export(struct episode *e, int queue)
         live +=
             msg->queue == queue && msg->cancelled_in == e->model.queues[queue].number;
     }
-    if (agrees && live == model_count_all(&e->model, queue)) {
-        return true;
+    if (agrees &&
+        live != model_count_all(&e->model, queue) + count_owed(&e->model, queue)) {
+        agrees = model_differ(&e->model, "%s has other messages",
+                              e->model.queues[queue].name);
     }
-    (void)model_differ(&e->model, "%s has other messages", e->model.queues[queue].name);
-    return episode_fail(e, "export");
+    return agrees || episode_fail(e, "export");
 }

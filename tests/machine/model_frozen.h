@@ -17,6 +17,10 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q);
 /* FREEZE and THAW. */
 bool model_freeze(struct model *m, const struct op_request *q,
                   const struct op_reply *reply);
+/* A SKIP freezes the queue, or the feature if there is no such queue. */
+void model_skip(struct model *m, struct slice queue, struct slice feature);
+/* Make the request that thaws something. Returns false if nothing is frozen. */
+bool model_next_thaw(struct model *m, struct op_request *q);
 
 /* Whether this timer is frozen, by itself or with all others. */
 bool model_timer_is_frozen(const struct model *m, const char *name);

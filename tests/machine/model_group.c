@@ -161,6 +161,7 @@ void model_group_review(struct model *m, int queue, int group)
 
 void model_leave(struct model *m, struct model_message *msg)
 {
+    model_reach_change(m);
     if (msg->state != MESSAGE_DELETED) {
         msg->state = MESSAGE_DELETED;
         if (first_in(m, msg->queue, msg->group, MESSAGE_LEASED) == NULL) {
@@ -191,6 +192,8 @@ void model_enter(struct model *m, struct model_message *msg, enum message_state 
             first_in(m, msg->queue, msg->group, MESSAGE_LEASED) != NULL;
     }
     msg->state = state;
+    msg->is_changed = true;
+    msg->misses = 0;
     msg->listed = m->level >= 5;
     msg->stranded = msg->stranded && state == MESSAGE_PARKED;
     model_group_review(m, msg->queue, msg->group);
@@ -379,6 +382,7 @@ void model_return_run(struct model *m, const struct model_message *ended,
         if (next == NULL) {
             return;
         }
+        model_meet(m, ACT_RETURN_WITH_RUN, next);
         model_leave(m, next);
         next->deliveries--;
         next->lapsed = false;

@@ -40,41 +40,25 @@ uint64_t model_held_count(const struct model *m, uint32_t queue,
     return n;
 }
 
-void model_held_done(struct model *m)
+void model_held_drop(struct model *m, const struct model_topic *t)
 {
-    for (uint32_t i = 0; i < m->held_count; i++) {
-        free(m->held[i].bytes);
+    for (const struct model_held *h = m->held; h < m->held + m->held_count; h++) {
+        if (is_in(h, t->holder[0]) || is_in(h, t->holder[1])) {
+            model_reach(m, h->queue == t->holder[0] ? ACT_DELETE : ACT_DROP_HELD,
+                        h->state, &h->entry);
+        }
     }
-    free(m->held);
 }
 
 static struct model_held *add(struct model *m, const struct op_send_entry *e)
 {
     struct model_held *h;
-    size_t size = 1;
 
     m->held = realloc(m->held, (m->held_count + 1) * sizeof *m->held);
     CHECK(m->held != NULL);
     h = &m->held[m->held_count++];
-    *h = (struct model_held){.id = m->next_id++, .sent_ms = m->now_ms, .entry = *e};
-
-    struct slice *const parts[] = {
-        &h->entry.body,     &h->entry.attributes, &h->entry.tag,
-        &h->entry.keys,     &h->entry.group,      &h->entry.retry,
-        &h->entry.dedup_id, &h->entry.publisher,  &h->entry.checker};
-
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        size += parts[i]->len;
-    }
-    h->bytes = malloc(size);
-    CHECK(h->bytes != NULL);
-    size = 0;
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        if (parts[i]->data != NULL) {
-            parts[i]->data = memcpy(h->bytes + size, parts[i]->data, parts[i]->len);
-            size += parts[i]->len;
-        }
-    }
+    *h = (struct model_held){
+        .id = m->next_id++, .sent_ms = m->now_ms, .entry = *model_keep_entry(m, e)};
     return h;
 }
 
@@ -128,6 +112,7 @@ static int hold(struct model *m, struct model_topic *t, bool prepared,
         h->queue = queue;
         h->due_ms = h->position_ms = h->first_due_ms = due_ms;
         h->state = prepared && due_ms <= m->now_ms ? MESSAGE_READY : MESSAGE_SCHEDULED;
+        model_reach(m, ACT_HOLD, h->state, e);
     }
     wanted->topic_message_id = (struct message_id){(uint64_t)h->sent_ms << 16, h->id};
     wanted->due_ms = h->first_due_ms;
@@ -144,8 +129,8 @@ static bool same_id(struct model *m, struct message_id got, struct message_id wa
                         (unsigned long long)wanted.low);
 }
 
-static int64_t due_of(const struct model *m, struct optional_ms delay,
-                      struct optional_ms at)
+int64_t model_due_ms(const struct model *m, struct optional_ms delay,
+                     struct optional_ms at)
 {
     return delay.set                        ? m->now_ms + delay.value
            : at.set && at.value > m->now_ms ? at.value
@@ -157,7 +142,8 @@ bool model_hold_timer(struct model *m, struct model_topic *t,
                       const struct op_publish_result *got, bool *accepted)
 {
     struct op_publish_result wanted = {0};
-    int status = hold(m, t, false, e, due_of(m, e->delay, e->deliver_at), &wanted);
+    int status =
+        hold(m, t, false, e, model_due_ms(m, e->delay, e->deliver_at), &wanted);
 
     *accepted = *accepted || status == HF_OK;
     if (status != HF_OK || got->error.status != HF_OK) {
@@ -184,10 +170,14 @@ static uint32_t route(struct model *m, struct model_topic *t, struct model_held 
 {
     bool timer = h->queue == t->holder[0];
     int targets[MODEL_QUEUES];
+    const struct message_id publish = model_id(h->sent_ms, h->id);
     struct op_send_entry copy = h->entry;
+    struct op_send_entry stored = h->entry;
     uint32_t skipped = 0;
     int count;
 
+    model_reach(m, ACT_ROUTE, h->state, &h->entry);
+    stored.dedup_id = (struct slice){0};
     copy.delay.set = copy.deliver_at.set = false;
     copy.counted_bytes = 0;
     count = model_targets(m, t, &copy, targets, NULL, NULL, &skipped);
@@ -201,11 +191,12 @@ static uint32_t route(struct model *m, struct model_topic *t, struct model_held 
                                 h->entry.body.len + h->entry.attributes.len)) {
             c->on_full = 0;
         }
-        model_add_message(m, targets[i], &h->entry, m->now_ms + delay);
-        m->messages[m->count - 1].sent_ms = h->sent_ms;
+        model_mark_copy(m, t,
+                        model_add_message(m, targets[i], &stored, m->now_ms + delay),
+                        publish);
         c->on_full = on_full;
     }
-    count = model_count_routed(m, t, count);
+    count = model_count_routed(m, t, &stored, publish, m->now_ms, count);
     leave(m, h, GONE_ROUTED);
     return (uint32_t)count;
 }
@@ -286,11 +277,18 @@ void model_held_fire(struct model *m, int topic)
             continue;
         }
         if (h->state == MESSAGE_SCHEDULED) {
+            model_reach(m, ACT_CHECK_DUE, h->state, &h->entry);
             h->state = MESSAGE_READY;
         } else if (h->state == MESSAGE_LEASED && m->grace_ms <= m->now_ms) {
-            h->state = h->checks >= (t->check_max != 0 ? t->check_max : 15)
-                           ? MESSAGE_PARKED
-                           : MESSAGE_READY;
+            const bool is_excused = model_is_excused(m, h->checked_ms);
+
+            model_reach(m, ACT_CHECK_DUE, h->state, &h->entry);
+            h->has_lapsed = true;
+            h->failures += !is_excused;
+            h->state =
+                !is_excused && h->checks >= (t->check_max != 0 ? t->check_max : 15)
+                    ? MESSAGE_PARKED
+                    : MESSAGE_READY;
         }
     }
 }
@@ -328,7 +326,7 @@ static bool prepare(struct model *m, struct model_topic *t,
         status = hold(m, t, true, &entry, m->now_ms + after_ms, &wanted);
         m->overfills = false;
         if (op->history) {
-            model_begin_history(m, t);
+            model_history_begin(m, t);
         }
         if (s != NULL) {
             s->used_ms = m->now_ms;
@@ -387,6 +385,7 @@ static bool decide(struct model *m, struct model_topic *t,
     if (!already && op->kind == DECISION_COMMIT) {
         queues = route(m, t, h);
     } else if (!already) {
+        model_reach(m, ACT_ROLL_BACK, h->state, &h->entry);
         leave(m, h, GONE_ROLLED_BACK);
     }
     return model_same_status(m, reply->error.status, HF_OK) &&
@@ -396,18 +395,25 @@ static bool decide(struct model *m, struct model_topic *t,
                          reply->topic_decide.queues, queues, already));
 }
 
-static bool shows(struct model *m, const struct model_held *h,
-                  const struct op_message *got)
+static bool shows(struct model *m, const struct model_topic *t,
+                  const struct model_held *h, const struct op_message *got)
 {
-    return (got->id.low == h->id && got->state == h->state &&
-            got->deliveries == h->checks && got->receipt.data == NULL &&
-            slice_equal(got->body, h->entry.body) &&
-            slice_equal(got->group, h->entry.group) &&
-            (h->state == MESSAGE_READY || h->state == MESSAGE_PARKED ||
-             got->next_visible_at == h->due_ms)) ||
-           model_differ(m, "held message %llu in state %d is shown as %llu in state %d",
-                        (unsigned long long)h->id, (int)h->state,
-                        (unsigned long long)got->id.low, (int)got->state);
+    struct op_message wanted =
+        model_describe_sent(&h->entry, h->sent_ms, h->id, rank_of(h));
+    const bool has_time = h->state == MESSAGE_SCHEDULED || h->state == MESSAGE_LEASED;
+
+    wanted.queue = slice_text(model_topic_names[t - m->topics]);
+    wanted.topic_message_id = wanted.id;
+    wanted.state = h->state;
+    wanted.deliveries = h->checks;
+    wanted.failures = h->failures;
+    wanted.first_received_at = h->first_checked_ms;
+    wanted.next_visible_at = has_time ? h->due_ms : 0;
+    wanted.leased_since = h->state == MESSAGE_LEASED ? h->checked_ms : 0;
+    wanted.consumer = slice_text(h->checks > 0 ? MODEL_ACTOR : "");
+    wanted.last_error = slice_text(h->has_lapsed ? "lease_expired" : "");
+    wanted.version = m->command == OP_TOPIC_CHECK ? 0 : h->version + 1u;
+    return model_same_message(m, &wanted, got);
 }
 
 static bool check(struct model *m, struct model_topic *t,
@@ -421,11 +427,14 @@ static bool check(struct model *m, struct model_topic *t,
     }
     (void)holder(m, t, true);
     for (; n < op->max && (h = first(m, t, op)) != NULL; n++) {
+        model_reach(m, ACT_CHECK, h->state, &h->entry);
         h->state = MESSAGE_LEASED;
+        h->checked_ms = m->now_ms;
+        h->first_checked_ms = h->checks == 0 ? m->now_ms : h->first_checked_ms;
         h->due_ms =
             m->now_ms + (t->check_interval_ms != 0 ? t->check_interval_ms : 30000);
         h->checks++;
-        if (n < reply->receive.count && !shows(m, h, &reply->receive.messages[n])) {
+        if (n < reply->receive.count && !shows(m, t, h, &reply->receive.messages[n])) {
             return false;
         }
     }
@@ -446,7 +455,7 @@ static bool is_named(const struct model_held *h, const struct op_topic_modify *o
 static bool modify(struct model *m, struct model_topic *t,
                    const struct op_topic_modify *op, const struct op_reply *reply)
 {
-    int64_t due_ms = due_of(m, op->delay, op->deliver_at);
+    int64_t due_ms = model_due_ms(m, op->delay, op->deliver_at);
     const struct op_modify as_modify = op_as_modify(op);
     bool same;
     int status = HF_E_MESSAGE_NOT_FOUND;
@@ -468,6 +477,10 @@ static bool modify(struct model *m, struct model_topic *t,
                                                  : HF_E_ACCESS_DENIED;
             }
             continue;
+        }
+        if (op->kind != MODIFY_FIRE_NOW) {
+            model_reach(m, op->kind == MODIFY_CANCEL ? ACT_CANCEL : ACT_RESCHEDULE,
+                        h->state, &h->entry);
         }
         count++;
         h->version++;
@@ -546,7 +559,7 @@ bool model_check_held(struct model *m, int topic, bool prepared,
         if (h == NULL) {
             return model_differ(m, "t%d shows a message that it never held", topic);
         }
-        if (!shows(m, h, &all->messages[i])) {
+        if (!shows(m, &m->topics[topic], h, &all->messages[i])) {
             return false;
         }
     }

@@ -9,6 +9,9 @@
  *   model_fire.c    time passes
  *   model_group.c   groups, and the order of the line
  *   model_show.c    what can be looked at
+ *   model_message.c what a message was sent with, and how it is shown
+ *   model_reach.c   the combinations of action, state and field
+ *   model_history.c the history of a topic; model_history.h names the files for its groups
  *   model_modify.c  schedule control, and looking messages up by key
  *   model_recur.c   recurring messages
  *   model_topic.c   topics, publishes
@@ -34,13 +37,14 @@
 #include "tests/machine/model.h"
 #include "tests/machine/model_bundle.h"
 #include "tests/machine/model_frozen.h"
+#include "tests/machine/model_history.h"
 #include "tests/machine/model_job.h"
 
 /* Why a message is given up. */
 void model_clear_suspicion(struct model_message *msg);
 bool model_has_crashed_too_often(const struct model_config *c, const struct model_message *msg);
 
-enum model_cause { MODEL_USED_UP, MODEL_CRASHED, MODEL_REJECTED, MODEL_EXPIRED };
+enum model_cause { MODEL_USED_UP, MODEL_CRASHED, MODEL_REJECTED, MODEL_EXPIRED, MODEL_DISPLACED };
 
 #define MODEL_MEMORY_MS 300000 /* how long acks and attempts are remembered */
 
@@ -83,12 +87,14 @@ bool model_is_too_large_to_move(const struct model *m, int queue,
 bool model_entry_is_too_large(const struct model *m, int queue,
                               const struct op_send_entry *e);
 
+/* An EXCUSE covers the leases that began within a second of a leader's failure. */
+bool model_is_excused(const struct model *m, int64_t leased_ms);
 bool model_is_given_up(const struct model_config *c, const struct model_message *msg);
 /* It has left its place: to the dead-letter queue, or PARKED where it is. Says whether
  * it moved. A group that is to wait for its dead keeps them; what expired is not dead.
  */
 bool model_give_up(struct model *m, struct model_message *msg, enum model_cause cause);
-void model_dead_letter(struct model *m, struct model_message *msg, int to, bool used_up);
+void model_dead_letter(struct model *m, struct model_message *msg, int to, enum model_cause cause);
 /* Dead letters whose queue was missing move on at the next FIRE. */
 void model_stranded_begin(struct model *m, int queue);
 void model_stranded_fire(struct model *m, int queue);
@@ -172,12 +178,12 @@ void model_bundle_purge(struct model *m, int queue, int64_t before_ms);
 /* What one entry should give; HF_OK with when it is due. */
 int model_send_verdict(const struct model *m, int queue, const struct op_send_entry *e,
                        int64_t *due_ms);
-void model_add_message(struct model *m, int queue, const struct op_send_entry *e,
-                       int64_t due_ms);
+struct model_message *model_add_message(struct model *m, int queue,
+                                        const struct op_send_entry *e, int64_t due_ms);
 
 /* The same, but it displaces nothing. */
-void model_store_message(struct model *m, int queue, const struct op_send_entry *e,
-                         int64_t due_ms);
+struct model_message *model_store_message(struct model *m, int queue,
+                                          const struct op_send_entry *e, int64_t due_ms);
 
 /* The nearest priority to its rank. */
 uint32_t model_priority(const struct model_message *msg);
@@ -185,9 +191,40 @@ uint32_t model_priority(const struct model_message *msg);
 void model_lease(struct model *m, struct model_message *msg, int64_t lease);
 /* In order of priority, position and id. */
 bool model_comes_before(const struct model_message *a, const struct model_message *b);
-/* A message as it is handed out or shown. */
-bool model_check_delivery(struct model *m, const struct model_message *msg,
-                          const struct op_message *got);
+
+/* ---- model_message.c ---- */
+
+struct record;
+
+/* The record of a field of `outer` that holds records. */
+const struct record *model_inner_record(const struct record *outer, unsigned field);
+/* A copy that lives as long as the model, as do the results of the next two. */
+struct op_send_entry *model_keep_entry(struct model *m, const struct op_send_entry *e);
+/* A list of keys with this one in front, unless it has it. */
+struct slice model_keys_with(struct model *m, struct slice keys, struct slice key);
+/* The notice of the copies that this subscriber gets; it may be absent. */
+struct slice model_notice(struct model *m, const struct model_topic *t, int queue);
+
+struct model_shown {
+    struct op_message message;
+    struct op_dead_letter letters[LIMIT_DEAD_LETTERS];
+};
+
+struct message_id model_id(int64_t sent_ms, uint64_t id);
+/* The fields that every stored message shows alike. */
+struct op_message model_describe_sent(const struct op_send_entry *sent, int64_t sent_ms,
+                                      uint64_t id, uint32_t rank);
+/* As a peek must show it. */
+void model_describe(const struct model *m, const struct model_message *msg,
+                    struct model_shown *shown);
+bool model_same_message(struct model *m, const struct op_message *wanted,
+                        const struct op_message *got);
+bool model_check_shown(struct model *m, const struct model_message *msg,
+                       const struct op_message *got);
+/* The message at this position of the response to a receive. */
+bool model_check_received(struct model *m, const struct model_message *msg,
+                          const struct op_receive *op, const struct op_receive_reply *got,
+                          uint32_t position);
 
 /* Which of k0, k1, ... are in a list of keys. */
 uint32_t model_keys(struct slice keys);
@@ -218,7 +255,10 @@ struct model_message *model_make_message(struct model *m);
 void model_acked(struct model *m, const struct model_message *msg);
 uint64_t model_count_acked(const struct model *m, int queue, uint64_t *bytes);
 void model_acked_fire(struct model *m, int queue);
-uint64_t model_acked_purge(struct model *m, int queue, int64_t before_ms);
+uint64_t model_acked_purge(struct model *m, int queue, int64_t before_ms, enum act act);
+/* The first that was acked at this time or later, or NULL. */
+struct model_acked *model_acked_oldest(struct model *m, int queue, int64_t from_ms);
+struct model_acked *model_acked_find(struct model *m, int queue, uint64_t id);
 bool model_replay(struct model *m, const struct op_replay *op,
                   const struct op_reply *reply);
 
@@ -226,6 +266,15 @@ bool model_replay(struct model *m, const struct op_replay *op,
  * retention. */
 void model_fire_times(struct model *m, int queue);
 void model_fire_retention(struct model *m, int queue);
+/* When a purge began: the next id, and the time. */
+struct model_moment {
+    uint64_t id;
+    int64_t ms;
+};
+
+/* A group's copy of an earlier publish counts as earlier, even if it was made later. */
+bool model_came_before(const struct model *m, const struct model_message *msg,
+                       struct model_moment moment);
 uint64_t model_purge_some(struct model *m, int queue, const struct op_queue_purge *op);
 
 bool model_push(struct model *m, const struct op_request *q, const struct op_reply *reply);
@@ -307,14 +356,24 @@ void model_topic_drop_queue(struct model *m, int queue);
 int model_targets(const struct model *m, const struct model_topic *t,
                   const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status,
                   uint32_t *skipped);
+uint32_t model_count_subscribers(const struct model_topic *t);
+/* The queue subscribes to everything, without labels. */
+void model_subscription_begin(struct model_topic *t, int queue);
+bool model_subscription_wants(const struct model_topic *t, int queue,
+                              const struct op_send_entry *e);
+/* A message that has just been stored is a copy of this publish. */
+void model_mark_copy(struct model *m, const struct model_topic *t, struct model_message *msg,
+                     struct message_id publish);
+/* Count a message that `copies` subscribers have got, and keep it in the history. Returns the count
+ * for the response. */
+int model_count_routed(struct model *m, struct model_topic *t, const struct op_send_entry *e,
+                       struct message_id publish, int64_t due_ms, int copies);
 /* `skipped` has the bits that model_targets has set, one for each queue. */
-void model_fire_history(const struct model *m, struct model_topic *t);
-void model_begin_history(struct model *m, struct model_topic *t);
-/* Count a message that `copies` subscribers have got. Returns the count for the response. */
-int model_count_routed(struct model *m, struct model_topic *t, int copies);
 void model_count_skipped(struct model_topic *t, uint32_t skipped);
 
 bool model_held(struct model *m, const struct op_request *q, const struct op_reply *reply);
+/* The present, unless the delay or the time is later. */
+int64_t model_due_ms(const struct model *m, struct optional_ms delay, struct optional_ms at);
 void model_open_timers(struct model *m, struct model_topic *t);
 /* The result of a publish that repeats a dedup id, or NULL if the topic does not know the id. */
 const struct op_publish_result *model_first_publish(const struct model *m,
@@ -326,7 +385,8 @@ bool model_hold_timer(struct model *m, struct model_topic *t, const struct op_se
                       const struct op_publish_result *got, bool *accepted);
 /* In a holding queue; state 0: in any. */
 uint64_t model_held_count(const struct model *m, uint32_t queue, enum message_state state);
-void model_held_done(struct model *m);
+/* The topic is deleted. */
+void model_held_drop(struct model *m, const struct model_topic *t);
 
 bool model_redrive_start(struct model *m, const struct op_redrive_start *op,
                          const struct op_reply *reply);

@@ -91,6 +91,7 @@ bool model_change(struct model *m, const struct op_modify *op, struct model_mess
     const bool was_parked = msg->state == MESSAGE_PARKED;
     enum message_state state = msg->state;
 
+    model_meet(m, (enum act)(ACT_CANCEL + op->kind - MODIFY_CANCEL), msg);
     if (op->kind == MODIFY_CANCEL) {
         model_remember(m, msg->id, GONE_CANCELLED, 0);
         model_take_away(m, msg);
@@ -339,7 +340,7 @@ bool model_check_get(struct model *m, int queue, int key, const struct op_reply 
             return model_differ(m, "key k%d shows %u messages, and not %llu", key, n,
                                 (unsigned long long)msg->id);
         }
-        if (!model_check_delivery(m, msg, &reply->receive.messages[n])) {
+        if (!model_check_shown(m, msg, &reply->receive.messages[n])) {
             return false;
         }
         after = msg->id;

@@ -181,6 +181,7 @@ static int64_t pushed(const struct model_config *c, const struct model_once *o,
 static void replace(struct model *m, const struct op_send_entry *e, int64_t due_ms,
                     struct model_message *msg)
 {
+    model_meet(m, ACT_REPLACE, msg);
     model_leave(m, msg);
     msg->position_ms = due_ms;
     msg->priority = e->priority != 0 ? e->priority
@@ -188,7 +189,7 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
     msg->priority = e->has_rank ? (uint32_t)e->rank : msg->priority;
     msg->body_bytes = e->body.len;
     msg->bytes = e->body.len + e->attributes.len;
-    msg->fill = e->body.len != 0 ? e->body.data[0] : 0;
+    msg->sent = model_keep_entry(m, e);
     msg->expires_ms = e->ttl.set ? due_ms + e->ttl.value : 0;
     msg->due_ms = due_ms > m->now_ms ? due_ms : 0;
     msg->group = msg->own_group = model_group_of(e->group);
@@ -260,8 +261,8 @@ bool model_once_send(struct model *m, int queue, const struct op_send_entry *e,
     if (wanted != HF_OK || got->error.status != HF_OK) {
         return model_same_status(m, got->error.status, wanted);
     }
-    model_add_message(m, queue, e, due_ms);
-    msg = &m->messages[m->count - 1];
+    msg = model_add_message(m, queue, e, due_ms);
+    model_meet(m, ACT_STORE, msg);
     copy_text(msg->dedup_id, e->dedup_id);
     if (o == NULL && c->dedup_mode == WINDOW && c->dedup_window == 0) {
         return (got->id.low == msg->id && !got->duplicate) ||

@@ -42,7 +42,8 @@ void draw_purge_group(struct episode *e, struct op_request *q)
 }
 
 static struct model_message *next_purged(struct model *m, int queue, int group,
-                                         enum message_state state, uint64_t before_id)
+                                         enum message_state state,
+                                         struct model_moment began)
 {
     struct model_message *first = NULL;
     int64_t first_ms = 0;
@@ -53,7 +54,7 @@ static struct model_message *next_purged(struct model *m, int queue, int group,
                                   : msg->position_ms;
 
         if (is_covered(msg, queue, group) && msg->state == state &&
-            (msg->arrival != 0 ? msg->arrival : msg->id) < before_id &&
+            model_came_before(m, msg, began) &&
             (first == NULL || at_ms < first_ms ||
              (at_ms == first_ms && msg->id < first->id))) {
             first = msg;
@@ -68,18 +69,24 @@ bool model_purge_group(struct model *m, const struct op_request *q,
 {
     const struct op_queue_purge_group *op = &q->queue_purge_group;
     const int queue = model_queue_of(m, op->queue);
-    const uint64_t before_id =
-        op->cursor.data != NULL ? bytes_get_u64(op->cursor.data + 1) : UINT64_MAX;
+    struct model_moment began = {m->next_id, m->now_ms};
     uint64_t count = 0;
 
     if (queue < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
+    if (op->cursor.data != NULL) {
+        began = (struct model_moment){bytes_get_u64(op->cursor.data + 1),
+                                      bytes_get_i64(op->cursor.data + 9)};
+    } else if (m->queues[queue].backfill.lag > 0) {
+        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         struct model_message *msg;
 
-        while ((msg = next_purged(m, queue, model_group_of(op->group), states[i],
-                                  before_id))) {
+        while ((
+            msg = next_purged(m, queue, model_group_of(op->group), states[i], began))) {
+            model_meet(m, ACT_DELETE, msg);
             model_remember(m, msg->id, GONE_PURGED, 0);
             model_take_away(m, msg);
             count++;
@@ -185,6 +192,9 @@ static bool check_messages(struct episode *e, int queue, int group,
             if (msg == NULL || !is_covered(msg, queue, group) || msg->state != state) {
                 return model_differ(m, "a peek of group %s shows others",
                                     model_groups[group]);
+            }
+            if (!model_check_shown(m, msg, &page.receive.messages[i])) {
+                return false;
             }
         }
         missing -= page.receive.count;

@@ -107,7 +107,7 @@ static uint64_t least_charge(const struct model *m, uint32_t p, uint32_t *queues
     for (int i = 0; i < MODEL_TOPICS && policy_fits(m, p, slice_text("t0")); i++) {
         const struct model_topic *t = &m->topics[i];
 
-        *queues += (uint32_t)t->exists + (t->holder[0] != 0) + (t->holder[1] != 0) + t->has_history;
+        *queues += (uint32_t)t->exists + (t->holder[0] != 0) + (t->holder[1] != 0) + (t->history != 0);
         bytes += CHARGE_MESSAGE_BYTES * (model_held_count(m, t->holder[0], 0) +
                                          model_held_count(m, t->holder[1], 0));
     }
@@ -167,6 +167,12 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     int64_t overridden = policy_lease(m, op->queue, true, 0);
     struct model_config own = *config;
 
+    if (op->ensure && i >= 0 && !m->queues[i].frozen) {
+        if (op->from_first) {
+            model_backfill_start_from_first(m, i);
+        }
+        m->queues[i].backfill.seen_ms = m->now_ms;
+    }
     if (op->ensure && (i >= 0 || op->existed)) {
         return model_same_status(m, reply->error.status, HF_OK) &&
                (reply->queue_create.existed || model_differ(m, "existed is not set"));
@@ -276,10 +282,12 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
 
 static uint64_t empty(struct model *m, int queue)
 {
-    uint64_t n = model_acked_purge(m, queue, INT64_MAX);
+    uint64_t n = model_backfill_purge_all(m, queue) +
+                 model_acked_purge(m, queue, INT64_MAX, ACT_DELETE);
 
     for (uint32_t i = m->count; i > 0; i--) {
         if (m->messages[i - 1].queue == queue) {
+            model_meet(m, ACT_DELETE, &m->messages[i - 1]);
             model_bundle_leave(m, &m->messages[i - 1], GONE_UNKNOWN);
             model_take_away(m, &m->messages[i - 1]);
             n++;
@@ -303,6 +311,10 @@ bool model_queue_purge(struct model *m, const struct op_queue_purge *op,
         return model_same_status(m, reply->error.status, HF_OK);
     }
     if (op->states != 0 || op->before.set) {
+        if (m->queues[i].backfill.lag > 0 && model_backfill_topic(m, i)->frozen &&
+            (op->states == 0 || (op->states & 1u << MESSAGE_READY) != 0)) {
+            return model_same_status(m, reply->error.status, HF_E_FROZEN);
+        }
         n = model_purge_some(m, i, op);
     } else {
         for (uint32_t k = 0; k < m->count; k++) {
@@ -329,7 +341,7 @@ static bool may_go_unused(const struct model *m, int queue)
     bool temporary = q->config.temporary != 0 &&
                      (q->config.dead_letter[0] == '\0' || q->dead_lettered == 0);
 
-    held += model_has_bundles(m, queue);
+    held += model_has_bundles(m, queue) + q->backfill.lag;
     for (uint32_t i = 0; i < m->recur_count; i++) {
         held += m->recurs[i].queue == queue;
     }
@@ -361,7 +373,7 @@ bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
     }
     if (!op->force &&
         (model_count_all(m, i) != 0 || model_count_acked(m, i, &bytes) != 0 ||
-         model_has_bundles(m, i))) {
+         model_has_bundles(m, i) || m->queues[i].backfill.lag != 0)) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_EMPTY);
     }
     for (int k = 0; k < MODEL_QUEUES && !op->force; k++) {
@@ -402,11 +414,14 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
     if ((info->frozen_at != 0) != q->frozen) {
         return model_differ(m, "%s is wrongly shown as frozen, or as not frozen", q->name);
     }
+    if (info->lag != q->backfill.lag || info->may_rest != q->backfill.may_rest) {
+        return model_differ(m, "%s shows the wrong lag, or whether it may rest", q->name);
+    }
     if (info->retrying != retrying) {
         return model_differ(m, "%s counts %llu retries, should be %llu", q->name,
                             (unsigned long long)info->retrying, (unsigned long long)retrying);
     }
-    if (info->ready != model_count_state(m, queue, MESSAGE_READY) ||
+    if (info->ready != model_count_state(m, queue, MESSAGE_READY) + q->backfill.ready ||
         info->leased != model_count_state(m, queue, MESSAGE_LEASED) ||
         info->scheduled != model_count_state(m, queue, MESSAGE_SCHEDULED) ||
         info->parked != model_count_state(m, queue, MESSAGE_PARKED) ||

@@ -55,8 +55,8 @@ static void mark_repeated(struct model *m, struct model_message *msg)
     }
 }
 
-static bool check_attempt(struct model *m, const struct model_attempt *a,
-                          const struct op_receive_reply *got)
+static bool check_attempt(struct model *m, const struct op_receive *op,
+                          const struct model_attempt *a, const struct op_receive_reply *got)
 {
     if (got->count != a->count) {
         return model_differ(m, "a repeated receive gives %u, should be %u", got->count,
@@ -65,7 +65,8 @@ static bool check_attempt(struct model *m, const struct model_attempt *a,
     for (uint32_t i = 0; i < a->count; i++) {
         struct model_message *msg = model_find(m, a->entries[i].id);
 
-        if (!model_check_delivery(m, msg, &got->messages[i])) {
+        model_meet(m, ACT_DELIVER_AGAIN, msg);
+        if (!model_check_received(m, msg, op, got, i)) {
             return false;
         }
         mark_repeated(m, msg);
@@ -153,6 +154,8 @@ void model_lease(struct model *m, struct model_message *msg, int64_t lease)
 
     msg->epoch++;
     msg->deliveries++;
+    msg->was_held = true;
+    q->backfill.seen_ms = m->now_ms;
     msg->since_ms = m->now_ms;
     msg->first_received_ms =
         msg->first_received_ms != 0 ? msg->first_received_ms : m->now_ms;
@@ -174,6 +177,14 @@ void model_lease(struct model *m, struct model_message *msg, int64_t lease)
     model_enter(m, msg, MESSAGE_LEASED);
 }
 
+/* A consumer group has yet to copy earlier messages from its topic's history. */
+static bool is_barred(const struct model *m, const struct model_message *msg)
+{
+    const struct model_backfill *b = &m->queues[msg->queue].backfill;
+
+    return b->has_gap && msg->position_ms >= b->barrier_ms;
+}
+
 static bool take_from(struct model *m, int queue, const struct op_receive *op,
                       const struct op_receive_reply *got, uint32_t *n, uint64_t *bytes)
 {
@@ -188,6 +199,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     struct model_spot spot = {0};
     const bool continues = op->partitioned && op->receipt.data != NULL;
     bool assigned = false;
+    uint32_t run_begin = *n;
 
     if (q->frozen || q->has_late_cancels || (op->partitioned && *n > 0)) {
         return true;
@@ -217,7 +229,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
         }
         msg = model_run_next(m, queue, &run);
         if (msg != NULL && !model_is_expired(m, msg) &&
-            (group_tags & 1u << msg->tag) == 0) {
+            (is_barred(m, msg) ? *n > run_begin : (group_tags & 1u << msg->tag) == 0)) {
             run.left = 0; /* what does not pass holds those behind it */
             msg = NULL;
         }
@@ -235,6 +247,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
                 continue;
             }
             model_run_begin(m, msg, op->independent, &run);
+            run_begin = *n;
             if (op->push_version != 0 && model_has_runs(&q->config)) {
                 run.left = 1;
             }
@@ -248,6 +261,9 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             model_expire(m, msg);
             continue;
         }
+        if (is_barred(m, msg)) {
+            break;
+        }
         if (*n > 0 && *bytes + msg->bytes > LIMIT_BATCH_BYTES) {
             *bytes = LIMIT_BATCH_BYTES;
             break;
@@ -258,6 +274,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             q->active = consumer;
             q->active_since_ms = m->now_ms;
         }
+        model_meet(m, ACT_DELIVER, msg);
         model_leave(m, msg);
         if (op->unordered && !op->partitioned && !q->config.group_rate && !q->config.unordered) {
             msg->group = 0;
@@ -273,12 +290,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             return model_differ(m, "message %llu was not received",
                                 (unsigned long long)msg->id);
         }
-        if ((int)got->messages[*n].suspect !=
-            (!op->isolate ? 0 : msg->expiries < 2 ? msg->expiries : 2)) {
-            return model_differ(m, "message %llu has the wrong suspicion",
-                                (unsigned long long)msg->id);
-        }
-        if (!model_check_delivery(m, msg, &got->messages[*n]) ||
+        if (!model_check_received(m, msg, op, got, *n) ||
             !model_lend(m, op->session, msg)) {
             return false;
         }
@@ -327,10 +339,10 @@ bool model_receive(struct model *m, const struct op_receive *op,
             struct model_attempt left = salvage(m, a, op->max);
 
             if (left.count > 0) {
-                return check_attempt(m, &left, got);
+                return check_attempt(m, op, &left, got);
             }
         } else if (attempt_holds(m, a, op->max) && a->count > 0) {
-            return check_attempt(m, a, got);
+            return check_attempt(m, op, a, got);
         }
     }
     for (uint32_t i = 0; i < op->queue_count; i++) {

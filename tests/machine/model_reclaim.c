@@ -6,6 +6,7 @@ static void take(struct model *m, struct model_message *msg)
 {
     struct model_message ended;
 
+    model_meet(m, ACT_RELEASE, msg);
     model_leave(m, msg);
     msg->epoch++;
     msg->due_ms = 0;

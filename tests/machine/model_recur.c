@@ -23,32 +23,35 @@ static int step_of(struct slice cron, int field)
 }
 
 /* The first time after this one; 0: none within `until`. */
-static int64_t next_of(const struct model_recur *r, int64_t after_ms)
+static int64_t next_of(const struct model *m, const struct model_recur *r, int64_t after_ms)
 {
     int64_t next = r->due_ms;
 
     if (r->every_ms != 0) {
         next = after_ms + r->every_ms;
     } else {
-        for (next = after_ms - after_ms % 1000 + 1000;
+        const int64_t date_ms = after_ms - m->date_offset_ms;
+
+        for (next = date_ms - date_ms % 1000 + 1000;
              next / 1000 % 60 % r->second_step != 0 ||
              (next + r->zone_ms) / 60000 % 60 % r->minute_step != 0;
              next += 1000) {
         }
+        next += m->date_offset_ms;
     }
     return next > r->until_ms ? 0 : next;
 }
 
 /* The first one at all: with a time for it, one that is some intervals before or behind. */
-static int64_t first_of(const struct model_recur *r, int64_t now_ms)
+static int64_t first_of(const struct model *m, const struct model_recur *r, int64_t now_ms)
 {
     int64_t at = r->first.value;
 
     if (!r->first.set) {
-        return next_of(r, now_ms);
+        return next_of(m, r, now_ms);
     }
     if (r->every_ms == 0) {
-        return next_of(r, at > now_ms ? at - 1 : now_ms);
+        return next_of(m, r, at > now_ms ? at - 1 : now_ms);
     }
     at += at > now_ms ? 0 : ((now_ms - at) / r->every_ms + 1) * r->every_ms;
     return at > r->until_ms ? 0 : at;
@@ -64,19 +67,15 @@ static struct model_recur *find_rule(struct model *m, int queue, uint8_t key)
     return NULL;
 }
 
-/* What the template has besides, and the whole request in the words of the wire. */
-static void note_template(struct model_recur *r, const struct op_recur_set *op)
+/* The template, and the whole request in the words of the wire. */
+static void note_template(struct model *m, struct model_recur *r, const struct op_recur_set *op)
 {
-    const struct op_send_entry *e = op->template;
+    struct op_send_entry *e = model_keep_entry(m, op->template);
     struct op_request request = {.op = OP_RECUR_SET};
     struct op_buffer bytes = {0};
 
-    r->attribute_bytes = e->attributes.len;
-    r->keys = model_keys(e->keys) | 1u << r->key;
-    r->tag = model_tag_of(e->tag);
-    r->group = model_group_of(e->group);
-    r->retry_policy = model_retry_of(e->retry);
-    r->ttl = e->ttl;
+    e->keys = model_keys_with(m, e->keys, op->key);
+    r->template = e;
     request.recur_set = *op;
     request.recur_set.queue = slice_text("q"); /* it may move to another one */
     (void)op_encode_fields(&request, &bytes);
@@ -143,11 +142,6 @@ bool model_recur_set(struct model *m, const struct op_recur_set *op,
         .overlap = op->overlap,
         .until_ms = op->until.set ? op->until.value : INT64_MAX,
         .count = op->count,
-        .body_len = op->template->body.len,
-        .fill = op->template->body.len != 0 ? op->template->body.data[0] : 0,
-        .priority = op->template->priority,
-        .has_rank = op->template->has_rank,
-        .rank = op->template->rank,
     };
     struct model_recur *r;
     bool existed;
@@ -170,13 +164,13 @@ bool model_recur_set(struct model *m, const struct op_recur_set *op,
         wanted.zone_ms = wanted.zone_ms << 8 | op->zone_data.data[i];
     }
     wanted.zone_ms *= 1000;
-    note_template(&wanted, op);
+    note_template(m, &wanted, op);
     r = find_rule(m, queue, wanted.key);
     existed = r != NULL;
     if (existed && same_rule(r, &wanted)) {
         wanted = *r;
     } else {
-        wanted.due_ms = first_of(&wanted, m->now_ms);
+        wanted.due_ms = first_of(m, &wanted, m->now_ms);
         wanted.number = m->next_recur++;
         if (existed && m->level >= 2) {
             take_over(r, &wanted);
@@ -236,8 +230,8 @@ bool model_recur_bring(struct model *m, int queue, int to, int key, bool dry_run
     struct model_recur *r = find_rule(m, queue, (uint8_t)key);
 
     if (find_rule(m, to, (uint8_t)key) != NULL ||
-        !model_retry_fits(&m->queues[to].config, r->retry_policy) ||
-        model_is_too_large(m, to, (uint64_t)r->body_len + r->attribute_bytes)) {
+        !model_retry_fits(&m->queues[to].config, model_retry_of(r->template->retry)) ||
+        model_is_too_large(m, to, (uint64_t)r->template->body.len + r->template->attributes.len)) {
         return false;
     }
     r->queue = dry_run ? queue : to;
@@ -257,30 +251,22 @@ static bool is_there(struct model *m, const struct model_recur *r)
 /* Returns the status of the send. */
 static int send_one(struct model *m, struct model_recur *r)
 {
-    struct op_send_entry e = {
-        .priority = r->priority, .has_rank = r->has_rank, .rank = r->rank, .ttl = r->ttl};
-    uint8_t byte[1] = {r->fill};
+    struct op_send_entry e = *r->template;
     struct model_message *msg;
     int64_t due_ms = 0;
     int rc;
 
-    e.body = slice_of(byte, r->body_len); /* only its first byte is looked at */
-    e.attributes = (struct slice){NULL, r->attribute_bytes};
-    if (r->group != 0) {
-        e.group = slice_text(model_groups[r->group]);
-    }
-    rc = r->overlap == OVERLAP_SKIP && is_there(m, r) ? HF_E_IN_USE
-         : !model_retry_fits(&m->queues[r->queue].config, r->retry_policy)
-             ? HF_E_INVALID_ARGUMENT
+    /* The time is that of the first firing, and a rule ignores the other two. */
+    e.deliver_at.set = false;
+    e.counted_bytes = e.partition = 0;
+    rc = r->overlap == OVERLAP_SKIP && is_there(m, r)
+             ? HF_E_IN_USE
              : model_send_verdict(m, r->queue, &e, &due_ms);
     if (rc != HF_OK) {
         return rc;
     }
-    model_add_message(m, r->queue, &e, due_ms);
-    msg = &m->messages[m->count - 1];
-    msg->keys = r->keys;
-    msg->tag = r->tag;
-    msg->retry_policy = r->retry_policy;
+    msg = model_add_message(m, r->queue, &e, due_ms);
+    model_reach(m, m->command == OP_RECUR_RUN ? ACT_STORE : ACT_RECUR, msg->state, r->template);
     r->last_ms = m->now_ms;
     r->last_id = msg->id;
     return HF_OK;
@@ -321,7 +307,7 @@ static void pass_missed(const struct model *m, struct model_recur *r)
     while (r->due_ms != 0 && r->due_ms < to_ms) {
         count++;
         r->due_ms =
-            next_of(r, r->every_ms != 0 || count < COUNTED ? r->due_ms : to_ms - 1);
+            next_of(m, r, r->every_ms != 0 || count < COUNTED ? r->due_ms : to_ms - 1);
     }
     r->skipped += count;
 }
@@ -339,7 +325,7 @@ static void step(struct model *m, struct model_recur *r)
     } else {
         r->made_up = missed ? r->made_up + 1 : 0;
         fire_one(m, r);
-        r->due_ms = next_of(r, r->due_ms);
+        r->due_ms = next_of(m, r, r->due_ms);
     }
     if (r->count != 0 && r->fired >= r->count) {
         r->due_ms = 0;

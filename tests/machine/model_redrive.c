@@ -34,12 +34,14 @@ static bool check_task(struct model *m, const struct model_redrive *r,
             got->failed == r->failed && got->ended_at == r->ended_ms) ||
            model_differ(m,
                         "redrive %llu is in state %d, matched %llu moved %llu failed "
-                        "%llu, should be in %d, %llu %llu %llu",
+                        "%llu, ended at %lld; should be in %d, %llu %llu %llu, %lld",
                         (unsigned long long)got->redrive, (int)got->state,
                         (unsigned long long)got->matched,
                         (unsigned long long)got->moved, (unsigned long long)got->failed,
+                        (long long)got->ended_at,
                         (int)r->state, (unsigned long long)r->matched,
-                        (unsigned long long)r->moved, (unsigned long long)r->failed);
+                        (unsigned long long)r->moved, (unsigned long long)r->failed,
+                        (long long)r->ended_ms);
 }
 
 bool model_redrive_start(struct model *m, const struct op_redrive_start *op,
@@ -70,6 +72,7 @@ bool model_redrive_start(struct model *m, const struct op_redrive_start *op,
                                 .paced_ms = m->now_ms,
                                 .credit = 1000,
                                 .whole = op->whole,
+                                .waits = m->queues[from].backfill.lag > 0,
                                 .stage = MODEL_READY};
     if (op->whole) { /* a filter that takes what has no tag takes all */
         r->stage = (r->tags & 1u) != 0 ? MODEL_RULES : MODEL_SCHEDULED;
@@ -197,6 +200,7 @@ static void bring(struct model *m, struct model_redrive *r, struct model_message
         return;
     }
     r->moved++;
+    model_meet(m, r->whole ? ACT_MOVE : ACT_REDRIVE, msg);
     if (r->whole) {
         carry(m, msg, to);
         return;
@@ -233,6 +237,19 @@ static void end(const struct model *m, struct model_redrive *r,
     r->ended_ms = m->now_ms;
 }
 
+/* A consumer group first copies what waits for it in the history, as far as it has room. */
+static bool waits_for_lag(const struct model *m, struct model_redrive *r, int from)
+{
+    bool is_held_up;
+
+    if (r->waits) {
+        r->is_short = model_follow_is_catching_up(m, from, &is_held_up);
+        r->waits = r->is_short && !is_held_up;
+        r->before = m->next_id;
+    }
+    return r->waits;
+}
+
 static void step(struct model *m, struct model_redrive *r)
 {
     int from = queue_numbered(m, r->source);
@@ -246,6 +263,10 @@ static void step(struct model *m, struct model_redrive *r)
     }
     if (model_number_is_frozen(m, r->source) || model_number_is_frozen(m, r->target)) {
         r->state = REDRIVE_PAUSED;
+        return;
+    }
+    if (waits_for_lag(m, r, from)) {
+        r->due_ms = m->now_ms + STEP_MS;
         return;
     }
     r->credit += (m->now_ms - r->paced_ms < 1000 ? m->now_ms - r->paced_ms : 1000) *
@@ -278,8 +299,14 @@ static void step(struct model *m, struct model_redrive *r)
             memset(&r->at, 0, sizeof r->at);
         }
         msg = msg != NULL ? msg : next_message(m, r, from);
-        if (msg == NULL || (r->limit != 0 && r->matched - r->failed >= r->limit)) {
-            end(m, r, REDRIVE_DONE);
+        /* Without credit, it also stops at a purged message that has not been swept yet. */
+        if (msg == NULL && !full && paced && r->credit < 1000 && m->queues[from].floor_id != 0 &&
+            model_follow_redrive_runs(m, r->number)) {
+            wait_for_credit(m, r);
+            return;
+        }
+        if (msg == NULL || full) {
+            end(m, r, r->is_short && !full ? REDRIVE_FAILED : REDRIVE_DONE);
             return;
         }
         if (paced && r->credit < 1000) {

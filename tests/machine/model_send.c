@@ -97,15 +97,15 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
     return HF_OK;
 }
 
-void model_add_message(struct model *m, int queue, const struct op_send_entry *e,
-                       int64_t due_ms)
+struct model_message *model_add_message(struct model *m, int queue,
+                                        const struct op_send_entry *e, int64_t due_ms)
 {
     model_displace(m, queue, (uint64_t)e->body.len + e->attributes.len);
-    model_store_message(m, queue, e, due_ms);
+    return model_store_message(m, queue, e, due_ms);
 }
 
-void model_store_message(struct model *m, int queue, const struct op_send_entry *e,
-                         int64_t due_ms)
+struct model_message *model_store_message(struct model *m, int queue,
+                                          const struct op_send_entry *e, int64_t due_ms)
 {
     struct model_message *msg = model_make_message(m);
 
@@ -118,7 +118,7 @@ void model_store_message(struct model *m, int queue, const struct op_send_entry 
     msg->priority = e->has_rank ? (uint32_t)e->rank : msg->priority;
     msg->body_bytes = e->body.len;
     msg->bytes = e->body.len + e->attributes.len;
-    msg->fill = e->body.len != 0 ? e->body.data[0] : 0;
+    msg->sent = model_keep_entry(m, e);
     msg->expires_ms = e->ttl.set ? due_ms + e->ttl.value : 0;
     msg->due_ms = due_ms > m->now_ms ? due_ms : 0;
     msg->keys = model_keys(e->keys);
@@ -137,6 +137,7 @@ void model_store_message(struct model *m, int queue, const struct op_send_entry 
                         : e->park          ? MESSAGE_PARKED
                                            : MESSAGE_READY);
     m->queues[queue].sent++;
+    return msg;
 }
 
 bool model_send_one(struct model *m, int queue, const struct op_send_entry *e,
@@ -161,8 +162,8 @@ bool model_send_one(struct model *m, int queue, const struct op_send_entry *e,
     if (!model_same_status(m, got->error.status, wanted) || wanted != HF_OK) {
         return wanted == got->error.status;
     }
-    model_add_message(m, queue, e, due_ms);
-    msg = &m->messages[m->count - 1];
+    msg = model_add_message(m, queue, e, due_ms);
+    model_meet(m, ACT_STORE, msg);
     *accepted = true;
     if (got->id.low != msg->id || got->id.high != (uint64_t)m->now_ms << 16) {
         return model_differ(m, "id %llu, should be %llu",

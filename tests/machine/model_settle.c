@@ -28,16 +28,21 @@ static struct receipt_words read_receipt(struct slice r)
 
     if (w.sound) {
         w.queue = (uint32_t)word(r.data + 3, 4);
-        w.id = word(r.data + 7, 8);
+        w.id = model_receipt_id(r.data);
         w.epoch = (uint32_t)word(r.data + 15, 4);
         w.deadline_ms = (int64_t)word(r.data + 19, 8);
     }
     return w;
 }
 
+uint64_t model_receipt_id(const uint8_t *receipt)
+{
+    return word(receipt + 7, 8);
+}
+
 struct model_message *model_find_receipt(struct model *m, const uint8_t *receipt)
 {
-    return model_find(m, read_receipt(slice_of(receipt, RECEIPT_BYTES)).id);
+    return model_find(m, model_receipt_id(receipt));
 }
 
 static bool expect_settle(struct model *m, const struct op_settle_result *got,
@@ -90,6 +95,13 @@ void model_undelivered(struct model *m, struct model_message *msg)
     }
 }
 
+static void meet(struct model *m, enum settle_kind kind, const struct model_message *msg)
+{
+    const bool gives_back = m->command == OP_RECEIVE || m->command == OP_RECEIVE_CANCEL;
+
+    model_meet(m, gives_back ? ACT_GIVE_BACK : (enum act)(ACT_ACK + kind - SETTLE_ACK), msg);
+}
+
 static bool end_attempt(struct model *m, struct model_message *msg,
                         const struct op_settle *op, const struct op_settle_entry *e,
                         const struct op_settle_result *got)
@@ -107,6 +119,7 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     const int queue = msg->queue;
     const int group = msg->group;
 
+    meet(m, op->kind, msg);
     /* The receipt stays used if an extend with any_delivery has leased the message again. */
     msg->ended |=
         m->level >= 2 && op->kind != SETTLE_EXTEND && !op->undelivered && !op->closed;
@@ -240,6 +253,7 @@ static bool extend(struct model *m, struct model_message *msg,
         due_ms = cap > m->now_ms ? cap : msg->due_ms;
         capped = true;
     }
+    meet(m, SETTLE_EXTEND, msg);
     msg->excused = isolation != 0 ? isolation == ISOLATION_END : msg->excused;
     msg->alone |= isolation == ISOLATION_BEGIN && m->level >= 10;
     model_leave(m, msg);
@@ -288,6 +302,7 @@ bool model_settle_current(struct model *m, struct model_message *msg,
         if (msg->ended && !any) {
             return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
         }
+        meet(m, SETTLE_ACK, msg);
         finish(m, msg, e);
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_DELETED, 0);
     }
@@ -344,6 +359,7 @@ static bool settle_dead_letter(struct model *m, int queue, struct model_message 
     if (op->kind == SETTLE_EXTEND && lease == 0) {
         return expect_settle(m, got, HF_OK, true, false, false, MESSAGE_DELETED, 0);
     }
+    model_meet(m, ACT_SETTLE_DEAD_LETTER, msg);
     model_leave(m, msg);
     model_remember(m, msg->id, GONE_DEAD_LETTERED, m->queues[queue].number);
     msg->queue = queue;
@@ -453,6 +469,7 @@ bool model_settle(struct model *m, const struct op_settle *op,
 
 bool model_unpark(struct model *m, struct model_message *msg)
 {
+    model_meet(m, ACT_RETRY, msg);
     model_leave(m, msg);
     if (model_is_expired(m, msg)) {
         model_expire(m, msg);

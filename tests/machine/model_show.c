@@ -1,69 +1,5 @@
-/* model_show.c: what can be looked at: messages as they are shown, lists, schedules. */
+/* model_show.c: what can be looked at: lists of messages, and schedules. */
 #include "tests/machine/model_inside.h"
-
-static bool check_numbers(struct model *m, const struct model_message *msg,
-                          const struct op_message *got)
-{
-    const struct {
-        const char *name;
-        int64_t got, expected;
-    } numbers[] = {
-        {"deliveries", got->deliveries, msg->deliveries},
-        {"failures", got->failures, msg->failures},
-        {"crashes", got->crashes, msg->crashes},
-        {"rank", got->has_rank ? got->rank : got->priority, msg->priority},
-        {"priority", got->priority, model_priority(msg)},
-        {"state", got->state, msg->state},
-        {"first_received_at", got->first_received_at, msg->first_received_ms},
-        {"redriven_at", got->redriven_at, msg->redriven_ms},
-        {"sent_at", got->sent_at, msg->sent_ms},
-        {"retry", got->retry, msg->retry},
-    };
-
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
-        if (numbers[i].got != numbers[i].expected) {
-            return model_differ(m, "message %llu shows %s %lld, should be %lld",
-                                (unsigned long long)msg->id, numbers[i].name,
-                                (long long)numbers[i].got, (long long)numbers[i].expected);
-        }
-    }
-    return true;
-}
-
-bool model_check_delivery(struct model *m, const struct model_message *msg,
-                          const struct op_message *got)
-{
-    if (got->id.low != msg->id || got->id.high != (uint64_t)msg->sent_ms << 16) {
-        return model_differ(m, "received %llu, should be %llu",
-                            (unsigned long long)got->id.low,
-                            (unsigned long long)msg->id);
-    }
-    if (got->body.len != msg->body_bytes ||
-        (msg->body_bytes != 0 && (got->body.data[0] != msg->fill ||
-                                  got->body.data[msg->body_bytes - 1] != msg->fill))) {
-        return model_differ(m, "the body of message %llu is not the one sent",
-                            (unsigned long long)msg->id);
-    }
-    if (!check_numbers(m, msg, got)) {
-        return false;
-    }
-    if (!slice_equal(got->group, slice_text(model_groups[model_is_ordered(msg) ? msg->group : msg->own_group]))) {
-        return model_differ(m, "message %llu shows group %.*s, should be %s",
-                            (unsigned long long)msg->id, (int)got->group.len,
-                            (const char *)got->group.data, model_groups[msg->group]);
-    }
-    if (got->next_visible_at != msg->due_ms) {
-        return model_differ(m, "message %llu shows %lld, should be %lld",
-                            (unsigned long long)msg->id,
-                            (long long)got->next_visible_at, (long long)msg->due_ms);
-    }
-    if (!slice_equal(got->last_error, slice_text(msg->error))) {
-        return model_differ(m, "message %llu shows error %.*s, should be %s",
-                            (unsigned long long)msg->id, (int)got->last_error.len,
-                            (const char *)got->last_error.data, msg->error);
-    }
-    return true;
-}
 
 bool model_check_schedule(struct model *m, int queue,
                           const struct op_schedule_count *op,
@@ -91,7 +27,7 @@ bool model_check_schedule(struct model *m, int queue,
                  msg->due_ms >= from && msg->due_ms < to && msg->due_ms >= start &&
                  msg->due_ms < start + got->bucket_ms;
         }
-        if (n == 0 || n != got->buckets[b].count || start % op->bucket_ms != 0 ||
+        if (n == 0 || n != got->buckets[b].count || (start - m->date_offset_ms) % op->bucket_ms != 0 ||
             (b > 0 && start <= got->buckets[b - 1].start_ms)) {
             return model_differ(
                 m, "bucket %lld holds %llu, should be %llu", (long long)start,
@@ -144,18 +80,6 @@ static struct model_message *next_listed(struct model *m, int queue,
     return next;
 }
 
-static bool check_listed(struct model *m, const struct model_message *next,
-                         const struct op_message *got)
-{
-    if (!model_check_delivery(m, next, got)) {
-        return false;
-    }
-    return got->version == next->version + 1u ||
-           model_differ(m, "message %llu shows version %llu, should be %u",
-                        (unsigned long long)next->id, (unsigned long long)got->version,
-                        next->version + 1);
-}
-
 bool model_check_peek(struct model *m, int queue, enum message_state state,
                       const struct op_receive_reply *page)
 {
@@ -184,7 +108,7 @@ bool model_check_peek(struct model *m, int queue, enum message_state state,
                                 (int)state,
                                 (unsigned long long)page->messages[n].id.low);
         }
-        if (!check_listed(m, next, &page->messages[n])) {
+        if (!model_check_shown(m, next, &page->messages[n])) {
             return false;
         }
         last = next;

@@ -61,7 +61,7 @@ static struct model_topic *topic_of(struct model *m, struct slice name)
     return &m->topics[name.data[1] - '0'];
 }
 
-static uint32_t subscribers(const struct model_topic *t)
+uint32_t model_count_subscribers(const struct model_topic *t)
 {
     uint32_t n = 0;
 
@@ -71,60 +71,45 @@ static uint32_t subscribers(const struct model_topic *t)
     return n;
 }
 
-void model_begin_history(struct model *m, struct model_topic *t)
+/* A group that reads the history counts, although publishes pass it by. */
+static bool is_listed(const struct model *m, const struct model_topic *t, int queue)
 {
-    if (!t->has_history) {
-        t->has_history = true;
-        t->is_protected = subscribers(t) == 0;
-        m->next_queue++;
-    }
+    return t->filter[queue] != 0 || model_backfill_is_detached(m, t, queue);
 }
 
-int model_count_routed(struct model *m, struct model_topic *t, int copies)
+void model_subscription_begin(struct model_topic *t, int queue)
+{
+    t->filter[queue] = 1;
+    t->fallback[queue] = t->skippable[queue] = t->has_notice[queue] = false;
+    t->skipped[queue] = 0;
+    t->where[queue] = 0;
+    t->name[queue] = 0;
+}
+
+void model_mark_copy(struct model *m, const struct model_topic *t, struct model_message *msg,
+                     struct message_id publish)
+{
+    msg->publish_id = publish.low;
+    msg->sent_ms = (int64_t)(publish.high >> 16);
+    msg->notice = model_notice(m, t, msg->queue);
+}
+
+int model_count_routed(struct model *m, struct model_topic *t, const struct op_send_entry *e,
+                       struct message_id publish, int64_t due_ms, int copies)
 {
     t->published++;
-    if (t->has_history) {
-        CHECK(t->history_messages < LIMIT_FIRE);
-        t->routed_ms[t->history_messages++] = m->now_ms;
-        m->next_id++;
+    if (t->history != 0) {
+        model_history_add(m, t, e, publish, due_ms);
         return copies > 0 ? copies : 1;
     }
     t->unrouted += m->level >= 2 && copies == 0;
     return copies;
 }
 
-void model_fire_history(const struct model *m, struct model_topic *t)
-{
-    const int64_t keep_ms = t->keep_ms != 0 ? t->keep_ms : (t->is_protected ? 7 : 3) * 86400000LL;
-
-    while (t->history_messages > 0 && t->routed_ms[0] + keep_ms <= m->now_ms) {
-        memmove(t->routed_ms, t->routed_ms + 1, --t->history_messages * sizeof t->routed_ms[0]);
-    }
-}
-
-/* `before` is drawn as the latest time. */
-static bool change_history(struct model *m, const struct op_topic_history *op,
-                           const struct op_reply *reply)
-{
-    struct model_topic *t = topic_of(m, op->topic);
-
-    if (t->exists && op->recalled.data != NULL) {
-        return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
-    }
-    if (t->exists && !op->before.set) {
-        model_begin_history(m, t);
-    } else if (!t->is_protected) {
-        t->history_messages = 0;
-    }
-    if (t->has_history && op->keep_ms != 0) {
-        t->keep_ms = op->keep_ms;
-    }
-    return model_same_status(m, reply->error.status, t->exists ? HF_OK : HF_E_NOT_FOUND);
-}
-
 void model_topic_drop_queue(struct model *m, int queue)
 {
     for (int i = 0; i < MODEL_TOPICS; i++) {
+        model_backfill_forget(m, &m->topics[i], queue);
         m->topics[i].filter[queue] = 0;
     }
 }
@@ -163,28 +148,120 @@ static const struct model_message *next_ready(const struct model *m, int queue, 
     return next;
 }
 
+/* The copies follow the settings of their queue. */
 static void copy_ready(struct model *m, int from, int to)
 {
     const uint64_t end = m->next_id;
     const struct model_message *next;
 
-    for (struct model_message msg = {0}; (next = next_ready(m, from, msg.id, end)) != NULL;) {
-        struct op_send_entry e = {.body = slice_of(&msg.fill, next->body_bytes),
-                                  .attributes = {NULL, next->bytes - next->body_bytes},
+    for (uint64_t after = 0; (next = next_ready(m, from, after, end)) != NULL;) {
+        struct op_send_entry e = {.body = next->sent->body,
+                                  .attributes = next->sent->attributes,
+                                  .tag = next->sent->tag,
+                                  .keys = next->sent->keys,
                                   .partition = next->partition};
         int64_t due_ms;
 
-        msg = *next;
-        e.group = msg.own_group != 0 ? slice_text(model_groups[msg.own_group]) : e.group;
-        if (msg.named_tenant != 0) {
-            e.attributes = model_tenant_attributes(msg.named_tenant);
-        }
+        after = next->id;
+        e.group = next->own_group != 0 ? slice_text(model_groups[next->own_group]) : e.group;
         if (model_send_verdict(m, to, &e, &due_ms) == HF_OK) {
-            model_add_message(m, to, &e, due_ms);
-            m->messages[m->count - 1].keys = msg.keys;
-            m->messages[m->count - 1].tag = msg.tag;
+            model_meet(m, ACT_COPY_BACKLOG, next);
+            (void)model_add_message(m, to, &e, due_ms);
         }
     }
+}
+
+static int delete_topic(struct model *m, struct model_topic *t, bool force)
+{
+    bool is_used = model_count_subscribers(t) != 0 || (t->is_protected && t->kept_count > 0) ||
+                   model_held_count(m, t->holder[0], 0) != 0 ||
+                   model_held_count(m, t->holder[1], 0) != 0;
+
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        is_used = is_used || (model_backfill_topic(m, i) == t &&
+                              m->queues[i].backfill.state != BACKFILL_OUTSIDE);
+    }
+    if (is_used && !force) {
+        return HF_E_IN_USE;
+    }
+    model_held_drop(m, t);
+    model_history_drop(m, t);
+    memset(t, 0, sizeof *t);
+    return HF_OK;
+}
+
+/* -1 if the name is absent, unknown, or that of the subscriber itself. */
+static int other_queue(const struct model *m, struct slice name, int subscriber)
+{
+    const int queue = name.data != NULL ? model_queue_of(m, name) : -1;
+
+    return queue != subscriber ? queue : -1;
+}
+
+static void add_subscriber(struct model *m, struct model_topic *t, int queue,
+                           const struct op_topic_subscribe *sub)
+{
+    const int replaced = other_queue(m, sub->replaces, queue);
+    const int source = other_queue(m, sub->copy_from, queue);
+    const bool is_supplied = !sub->fallback && model_backfill_subscribe(m, t, queue, source);
+
+    model_subscription_begin(t, queue);
+    if (replaced >= 0) {
+        model_backfill_forget(m, t, replaced);
+        t->filter[replaced] = 0;
+    }
+    if (source >= 0 && !is_supplied) {
+        copy_ready(m, source, queue);
+    }
+}
+
+static int subscribe(struct model *m, struct model_topic *t, int queue,
+                     const struct op_topic_subscribe *sub, bool *existed)
+{
+    const bool is_named = sub->unique_label.data != NULL;
+    const uint8_t name = is_named ? sub->labels.data[sub->labels.len - 1] : 0;
+
+    if (model_filter_of(sub->filter)->refused || where_of(sub->where) >= MODEL_WHERES_VALID) {
+        return HF_E_INVALID_ARGUMENT;
+    }
+    if (is_named && is_name_taken(t, queue, name, sub)) {
+        return HF_E_IN_USE;
+    }
+    if (model_backfill_takes(m, t, queue, sub)) {
+        *existed = model_backfill_join(m, t, queue, sub->from_first);
+        return HF_OK;
+    }
+    model_backfill_make_lasting(m, t, queue);
+    *existed = t->filter[queue] != 0;
+    if (!*existed) {
+        add_subscriber(m, t, queue, sub);
+    }
+    t->name[queue] = is_named ? name : t->name[queue];
+    t->has_notice[queue] |= slice_equal(sub->labels, slice_text(MODEL_NOTICE_LABELS));
+    t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
+    t->fallback[queue] = sub->fallback;
+    t->where[queue] = where_of(sub->where);
+    return HF_OK;
+}
+
+/* TOPIC_LABEL, TOPIC_SKIP and TOPIC_UNSUBSCRIBE. */
+static int change_subscription(struct model *m, struct model_topic *t, int queue,
+                               const struct op_request *q)
+{
+    if (!is_listed(m, t, queue)) {
+        return HF_E_NOT_FOUND;
+    }
+    if (q->op == OP_TOPIC_UNSUBSCRIBE) {
+        model_backfill_unsubscribe(m, t, queue);
+        t->filter[queue] = 0;
+        return HF_OK;
+    }
+    model_backfill_make_lasting(m, t, queue);
+    if (q->op == OP_TOPIC_SKIP) {
+        t->skippable[queue] = !q->topic_skip.off;
+        t->skipped[queue] = t->skippable[queue] ? t->skipped[queue] : 0;
+    }
+    return HF_OK;
 }
 
 bool model_topic(struct model *m, const struct op_request *q,
@@ -192,17 +269,18 @@ bool model_topic(struct model *m, const struct op_request *q,
 {
     const struct op_topic_subscribe *sub = &q->topic_subscribe;
     struct model_topic *t;
-    bool existed;
+    bool existed = false;
     int queue;
 
     if (q->op == OP_TOPIC_HISTORY) {
-        return change_history(m, &q->topic_history, reply);
+        return model_history_change(m, topic_of(m, q->topic_history.topic), &q->topic_history,
+                                    reply);
     }
     if (q->op == OP_TOPIC_CREATE) {
         t = topic_of(m, q->topic_create.topic);
         existed = t->exists;
         t->exists = true;
-        t->published = existed ? t->published : 0;
+        t->created_ms = existed ? t->created_ms : m->now_ms;
         return model_same_status(m, reply->error.status, HF_OK) &&
                (reply->existed.existed == existed ||
                 model_differ(m, "the topic existed: %d", existed));
@@ -216,14 +294,8 @@ bool model_topic(struct model *m, const struct op_request *q,
         return model_same_status(m, reply->error.status, HF_E_NOT_FOUND);
     }
     if (q->op == OP_TOPIC_DELETE) {
-        if (!q->topic_delete.force &&
-            (subscribers(t) != 0 || model_held_count(m, t->holder[0], 0) != 0 ||
-             (t->is_protected && t->history_messages > 0) ||
-             model_held_count(m, t->holder[1], 0) != 0)) {
-            return model_same_status(m, reply->error.status, HF_E_IN_USE);
-        }
-        memset(t, 0, sizeof *t);
-        return model_same_status(m, reply->error.status, HF_OK);
+        return model_same_status(m, reply->error.status,
+                                 delete_topic(m, t, q->topic_delete.force));
     }
     if (q->op == OP_TOPIC_LABEL && q->topic_label.queue.data == NULL) {
         return model_same_status(m, reply->error.status, HF_OK);
@@ -235,50 +307,16 @@ bool model_topic(struct model *m, const struct op_request *q,
     if (queue < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
-    existed = t->filter[queue] != 0;
-    if (!existed || q->op == OP_TOPIC_SKIP) {
-        t->skippable[queue] = existed && !q->topic_skip.off;
-        t->skipped[queue] = t->skippable[queue] ? t->skipped[queue] : 0;
+    if (q->op != OP_TOPIC_SUBSCRIBE) {
+        return model_same_status(m, reply->error.status, change_subscription(m, t, queue, q));
     }
-    if (q->op == OP_TOPIC_LABEL || q->op == OP_TOPIC_SKIP) {
-        return model_same_status(m, reply->error.status,
-                                 existed ? HF_OK : HF_E_NOT_FOUND);
-    }
-    if (q->op == OP_TOPIC_UNSUBSCRIBE) {
-        t->filter[queue] = 0;
-        return model_same_status(m, reply->error.status,
-                                 existed ? HF_OK : HF_E_NOT_FOUND);
-    }
-    if (model_filter_of(sub->filter)->refused ||
-        where_of(sub->where) >= MODEL_WHERES_VALID) {
-        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
-    }
-    if (sub->unique_label.data != NULL) {
-        const uint8_t name = sub->labels.data[sub->labels.len - 1];
-
-        if (is_name_taken(t, queue, name, sub)) {
-            return model_same_status(m, reply->error.status, HF_E_IN_USE);
-        }
-        t->name[queue] = name;
-    } else if (!existed) {
-        t->name[queue] = 0;
-    }
-    if (!existed && sub->replaces.data != NULL && model_queue_of(m, sub->replaces) >= 0) {
-        t->filter[model_queue_of(m, sub->replaces)] = 0;
-    }
-    if (!existed && sub->copy_from.data != NULL && model_queue_of(m, sub->copy_from) != queue) {
-        copy_ready(m, model_queue_of(m, sub->copy_from), queue);
-    }
-    t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
-    t->is_protected = t->is_protected && (existed || sub->fallback);
-    t->fallback[queue] = sub->fallback;
-    t->where[queue] = where_of(sub->where);
-    return model_same_status(m, reply->error.status, HF_OK) &&
+    return model_same_status(m, reply->error.status, subscribe(m, t, queue, sub, &existed)) &&
            (reply->existed.existed == existed ||
             model_differ(m, "the subscription existed: %d", existed));
 }
 
-static bool wants(const struct model_topic *t, int queue, const struct op_send_entry *e)
+bool model_subscription_wants(const struct model_topic *t, int queue,
+                              const struct op_send_entry *e)
 {
     return (model_filters[t->filter[queue] - 1].tags & 1u << model_tag_of(e->tag)) != 0 &&
            where_holds(t->where[queue], e);
@@ -310,14 +348,15 @@ int model_targets(const struct model *m, const struct model_topic *t,
     bool taken = false;
 
     for (int i = 0; i < MODEL_QUEUES; i++) {
-        taken = taken || (t->filter[i] != 0 && !t->fallback[i] && wants(t, i, e));
+        taken = taken || (t->filter[i] != 0 && !t->fallback[i] &&
+                          model_subscription_wants(t, i, e));
     }
     for (;;) {
         int next = -1;
 
         for (int i = 0; i < MODEL_QUEUES; i++) {
-            if (t->filter[i] != 0 && wants(t, i, e) && t->fallback[i] != taken &&
-                m->queues[i].number > after &&
+            if (t->filter[i] != 0 && model_subscription_wants(t, i, e) &&
+                t->fallback[i] != taken && m->queues[i].number > after &&
                 (next < 0 || m->queues[i].number < m->queues[next].number)) {
                 next = i;
             }
@@ -382,6 +421,7 @@ static bool publish_one(struct model *m, struct model_topic *t,
     int count = e->dedup_id.data != NULL && m->level < 9
                     ? -1
                     : model_targets(m, t, e, targets, due_ms, &status, &skipped);
+    struct op_send_entry copy = *e;
     uint64_t original;
 
     if (m->level >= 9 && model_first_publish(m, t, e) != NULL) {
@@ -391,15 +431,20 @@ static bool publish_one(struct model *m, struct model_topic *t,
     if (count < 0) {
         return model_same_status(m, got->error.status, status);
     }
-    if (t->has_history && !model_retry_fits(&(struct model_config){0}, model_retry_of(e->retry))) {
+    if (t->history != 0 && !model_retry_fits(&(struct model_config){0}, model_retry_of(e->retry))) {
         return model_same_status(m, got->error.status, HF_E_INVALID_ARGUMENT);
     }
     model_count_skipped(t, skipped);
     original = m->next_id++;
+    copy.dedup_id = (struct slice){0};
     for (int i = 0; i < count; i++) {
-        model_add_message(m, targets[i], e, due_ms[i]);
+        struct model_message *msg = model_add_message(m, targets[i], &copy, due_ms[i]);
+
+        model_mark_copy(m, t, msg, model_id(m->now_ms, original));
+        model_reach(m, ACT_STORE, msg->state, e);
     }
-    count = model_count_routed(m, t, count);
+    count = model_count_routed(m, t, &copy, model_id(m->now_ms, original),
+                               model_due_ms(m, e->delay, e->deliver_at), count);
     if (count > 0) {
         model_note_publish(t, e, got); /* It is compared below. */
     }
@@ -458,7 +503,7 @@ bool model_publish(struct model *m, const struct op_publish *op,
         }
     }
     if (op->history) {
-        model_begin_history(m, t);
+        model_history_begin(m, t);
     }
     if (got->count != op->count) {
         return model_differ(m, "%u results for %u entries", got->count, op->count);
@@ -502,9 +547,9 @@ bool model_check_topics(struct model *m, const struct op_topic_list_reply *page)
             got->scheduled != model_held_count(m, t->holder[0], 0) ||
             got->undecided != model_held_count(m, t->holder[1], 0) ||
             got->parked != model_held_count(m, t->holder[1], MESSAGE_PARKED) ||
-            got->unrouted != t->unrouted || got->history_messages != t->history_messages ||
+            got->unrouted != t->unrouted || got->history_messages != t->kept_count ||
             got->dedup_window_ms != t->dedup_window_ms ||
-            got->published != t->published || got->subscribers != subscribers(t)) {
+            got->published != t->published || got->subscribers != model_count_subscribers(t)) {
             return model_differ(m, "topic t%d is not shown as it is", i);
         }
     }
@@ -515,7 +560,8 @@ bool model_check_topics(struct model *m, const struct op_topic_list_reply *page)
 bool model_check_topic(struct model *m, int topic, const struct op_reply *reply)
 {
     static const int by_name[MODEL_QUEUES] = {0, 1, 10, 11, 2, 3, 4, 5, 6, 7, 8, 9};
-    const struct model_topic *t = &m->topics[topic];
+    struct model_topic shown = m->topics[topic]; /* Detached groups look like subscribers. */
+    struct model_topic *t = &shown;
     const struct op_topic_info *got = &reply->topic_list.topics[0];
     uint32_t n = 0;
 
@@ -526,6 +572,9 @@ bool model_check_topic(struct model *m, int topic, const struct op_reply *reply)
         const struct op_subscription *one = &got->subscriptions[n];
         int queue = by_name[i];
 
+        if (model_backfill_is_detached(m, &m->topics[topic], queue)) {
+            model_subscription_begin(t, queue);
+        }
         if (t->filter[queue] != 0 &&
             (n++ == got->subscription_count || one->fallback != t->fallback[queue] ||
              where_of(one->where) != t->where[queue] ||

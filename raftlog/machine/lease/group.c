@@ -237,7 +237,8 @@ static bool waits_for_rate(struct machine *m, const struct queue *q, const struc
 static bool order_allows(struct machine *m, const struct queue *q, const struct group *g)
 {
     /* Without an order the head does not matter, and group_allows must not move the cursor to it. */
-    const bool needs_head = group_keeps_order(q) && g->independent && g->leased > 0;
+    const bool needs_head = (group_keeps_order(q) || PLANTED(unordered_cursor_moves)) &&
+                            g->independent && g->leased > 0;
     struct group head = {.head_id = 0};
 
     if (g->ready == 0 || is_waiting(q, g) || (needs_head && !find_head(m, q, g, &head))) {
