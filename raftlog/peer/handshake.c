@@ -228,7 +228,8 @@ const char *handshake_text(enum handshake_status status)
 const char *handshake_text_for_acceptor(enum handshake_status status)
 {
     return status == HANDSHAKE_OTHER_LEVEL
-               ? "that node's release is too old: upgrade one release at a time, or stop "
-                 "and upgrade all nodes; nothing is damaged, so do not remove anything"
+               ? "that node's release is too old: upgrade it, but skip a release only "
+                 "while all nodes are stopped; nothing is damaged, so do not remove "
+                 "anything"
                : handshake_text(status);
 }

@@ -387,8 +387,8 @@ static uint64_t hurry_bytes(const struct raftlog *r)
     return usual + (now > usual ? now : usual);
 }
 
-/* A checkpoint in the middle of an entry cannot be opened by a release before 0.6.0, to which a
- * cluster below level 7 may return. So it is taken only if something else waits for it. */
+/* A checkpoint in the middle of an entry cannot be opened by a release before 0.6.0, to which a node
+ * returns if it was upgraded alone. So it is taken only if something else waits for it. */
 static bool may_split_entry(const struct raftlog *r)
 {
     return r->apply_stalled || r->shrink.phase == SHRINK_EXCHANGED;

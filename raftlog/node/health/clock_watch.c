@@ -10,8 +10,7 @@
 
 #define TIME_IS_AHEAD                                                                  \
     "finds cluster time far ahead of most clocks, so messages for a date can come "    \
-    "early: if "                                                                       \
-    "the clocks are right, upgrade all nodes and run 'holdfast cluster upgrade'"
+    "early: the cluster's date follows the clocks, so if they are wrong, correct them"
 
 #define TIME_IS_BEHIND                                                                 \
     "finds the cluster's date behind most clocks, so messages for a date come late: "  \
