@@ -416,8 +416,7 @@ static int retry_first_parts(struct tool *t, const struct op_bundle_reply *page,
     }
     if (op->queue.len == 0) {
         r->skipped += op->count;
-        (void)snprintf(r->why, sizeof r->why,
-                       "its queue is frozen, or the leader is too old to name it");
+        (void)snprintf(r->why, sizeof r->why, "its queue is frozen");
         return TOOL_DONE;
     }
     rc = tool_ask(t, &request, NULL, &answer);

@@ -234,8 +234,8 @@ static void print_held(const struct hf_topics *shown)
                " past their last check), %" PRIu64 " bytes\n",
                h.scheduled, h.undecided, h.parked, h.bytes);
     }
-    if ((h.undecided > 0 || h.max_held != 0 || h.check_after_ms != LIMIT_CHECK_AFTER_DEFAULT_MS ||
-         h.check_interval_ms != LIMIT_CHECK_INTERVAL_DEFAULT_MS || h.check_max != LIMIT_CHECKS_DEFAULT)) {
+    if (h.undecided > 0 || h.max_held != 0 || h.check_after_ms != LIMIT_CHECK_AFTER_DEFAULT_MS ||
+        h.check_interval_ms != LIMIT_CHECK_INTERVAL_DEFAULT_MS || h.check_max != LIMIT_CHECKS_DEFAULT) {
         format_span(h.check_after_ms, after);
         format_span(h.check_interval_ms, interval);
         printf("  check_after=%s check_interval=%s check_max=%u max_held=%" PRIu64 "\n",

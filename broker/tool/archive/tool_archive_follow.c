@@ -77,10 +77,6 @@ int archiver_ask_leader(struct archiver *a, struct hf_error *error)
     }
     v.nodes[v.node_count++] = -1;
     client_answer_free(answer);
-    if (v.cluster_id == 0) {
-        return client_error(error, HF_E_UNSUPPORTED, "%s",
-                            "the leader reports no cluster id: upgrade all nodes");
-    }
     a->view = v;
     return HF_OK;
 }

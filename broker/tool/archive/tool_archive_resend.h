@@ -13,8 +13,8 @@
 
 struct resend {
     struct tool *tool;
-    bool
-        has_progress_file; /* An earlier run has kept its progress outside the cluster. */
+    /* An earlier run has kept its progress outside the cluster. */
+    bool has_progress_file;
     bool to_topic;
     bool dry_run;         /* resend_open only reads the progress. */
     const char *obstacle; /* Why a real run is rejected, or NULL. */
