@@ -465,8 +465,8 @@ struct op_hello {
     /* ask a follower to relay this connection to the leader; a node that cannot do
      * so answers itself */
     bool relay;
-    /* the client knows the status Frozen; otherwise it gets Paused with the same
-     * message, so that it tries again */
+    /* the client knows the status Frozen. Only a node of release 0.9.0 reads this,
+     * and otherwise sends Paused instead */
     bool knows_frozen;
 };
 

@@ -179,7 +179,7 @@ static const struct field op_hello_fields[] = {
      .meaning = "ask a follower to [relay](#relays) this connection to the leader; a node that cannot do so answers itself"},
     {.number = FIELD_KNOWS_FROZEN, .kind = KIND_BOOL,
      .offset = offsetof(struct op_hello, knows_frozen), .high = 1,
-     .meaning = "the client knows the status Frozen; otherwise it gets Paused with the same message, so that it tries again"},
+     .meaning = "the client knows the status Frozen. Only a node of release 0.9.0 reads this, and otherwise sends Paused instead"},
 };
 
 static uint64_t op_hello_present(const void *base)

@@ -137,8 +137,8 @@ type HelloRequest struct {
 	QueueWait bool
 	// Relay: ask a follower to relay this connection to the leader; a node that cannot do so answers itself.
 	Relay bool
-	// KnowsFrozen: the client knows the status Frozen; otherwise it gets Paused with the same message, so that it
-	// tries again.
+	// KnowsFrozen: the client knows the status Frozen. Only a node of release 0.9.0 reads this, and otherwise sends
+	// Paused instead.
 	KnowsFrozen bool
 }
 

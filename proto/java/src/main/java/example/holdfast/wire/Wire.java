@@ -1391,8 +1391,8 @@ public final class Wire {
 
         Boolean knowsFrozen;
         /**
-         * The client knows the status Frozen; otherwise it gets Paused with the same message, so that it tries
-         * again.
+         * The client knows the status Frozen. Only a node of release 0.9.0 reads this, and otherwise sends Paused
+         * instead.
          */
         public boolean knowsFrozen() { return knowsFrozen == null ? false : knowsFrozen; }
         public HelloRequest knowsFrozen(boolean value) { knowsFrozen = value; return this; }
