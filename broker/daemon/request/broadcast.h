@@ -25,8 +25,7 @@ bool broadcast_allows(struct auth *a, struct machine *m, const struct op_request
                       struct arena *arena);
 
 /* Whether the creation of this queue must record its user. */
-bool broadcast_needs_reader(const struct auth *a,
-                            struct slice queue);
+bool broadcast_needs_reader(const struct auth *a, struct slice queue);
 /* Adds that label to the request, in the arena. A reader who does not manage the topic also gets
  * ROOM_GUEST_LABEL, so that it cannot use up the budget of the topic's team. Fails as labels_change does. */
 int broadcast_add_reader(struct auth *a, struct machine *m, struct op_queue_create *op,

@@ -71,8 +71,8 @@ static void log_offset(struct raftlog *r)
     static const uint8_t no_fields = 0x80;
     const struct command noop = {.type = OP_NOOP, .body = slice_of(&no_fields, 1)};
 
-    if (r->time.offset_ms != applied_offset_ms(r) &&
-        r->propose.in_flight == 0 && r->propose.waiting == NULL) {
+    if (r->time.offset_ms != applied_offset_ms(r) && r->propose.in_flight == 0 &&
+        r->propose.waiting == NULL) {
         (void)raftlog_propose(r, &noop, on_offset_logged, NULL);
     }
 }

@@ -19,9 +19,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define HEADER_BYTES  9U
-#define CHECK_MS      100
-#define GRACE_CHECKS  4U /* A former leader has this long for its last responses. */
+#define HEADER_BYTES 9U
+#define CHECK_MS     100
+#define GRACE_CHECKS 4U /* A former leader has this long for its last responses. */
 /* A window grows by at most this fraction of what the other tunnels leave of the pool. */
 #define POOL_PARTS 8U
 
@@ -91,7 +91,8 @@ static struct tunnel *create(struct tunnels *set, struct peer_link *l, uint64_t 
         *t = (struct tunnel){.set = set,
                              .link = l,
                              .id = id,
-                             .credit = outgoing ? TUNNEL_FIRST_BYTES : TUNNEL_WINDOW_BYTES,
+                             .credit =
+                                 outgoing ? TUNNEL_FIRST_BYTES : TUNNEL_WINDOW_BYTES,
                              .allowed = window,
                              .window = window,
                              .outgoing = outgoing};
@@ -161,8 +162,7 @@ size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len)
     len = t->blocked ? room : len;
     if (len > 0) {
         t->credit -= len;
-        send_frame(t->link, t->id,
-                   t->outgoing && t->credit == 0 ? LAST_DATA : DATA,
+        send_frame(t->link, t->id, t->outgoing && t->credit == 0 ? LAST_DATA : DATA,
                    slice_of(data, len));
         t->written += len;
     }
@@ -287,8 +287,7 @@ void tunnel_on_closed(struct raftlog *r, const struct peer_link *l)
 
 static void give_back_if_quiet(struct tunnel *t)
 {
-    if (t->outgoing && !t->credited && !t->blocked &&
-        t->credit > TUNNEL_FIRST_BYTES) {
+    if (t->outgoing && !t->credited && !t->blocked && t->credit > TUNNEL_FIRST_BYTES) {
         send_count(t, UNUSED, t->credit - TUNNEL_FIRST_BYTES);
         t->credit = TUNNEL_FIRST_BYTES;
     }

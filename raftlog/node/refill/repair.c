@@ -43,7 +43,8 @@ static const char *advice_of(const struct raftlog *r)
                "each lost message: remove it with 'holdfast job cancel', or restore a "
                "backup.";
     }
-    return "The messages were repaired from other nodes. Check this node's disk and memory.";
+    return "The messages were repaired from other nodes. Check this node's disk and "
+           "memory.";
 }
 
 bool repair_describe(const struct raftlog *r, struct raftlog_failure *out)

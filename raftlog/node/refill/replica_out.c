@@ -117,8 +117,8 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
         .purpose = PURPOSE_TRANSFER, .node = e.node, .disk_id = e.disk_id};
     config.address = e.peer_address;
     config.other = welcome_address(r, &e);
-    if (!space_fits_export(r) && (estimate_bytes(r) == 0 ||
-                                  r->space.verdict.fullness >= SPACE_EXHAUSTED)) {
+    if (!space_fits_export(r) &&
+        (estimate_bytes(r) == 0 || r->space.verdict.fullness >= SPACE_EXHAUSTED)) {
         out->retry_ms = node_mono(r) + ROOM_MS;
         return HF_E_DISK_LOW;
     }
