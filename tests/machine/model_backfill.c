@@ -75,7 +75,7 @@ static void begin(struct model *m, struct model_topic *t, int queue, bool from_f
     }
 }
 
-/* The gap ends with this millisecond. */
+/* The gap ends with this millisecond, and a subscriber fills it only afterwards. */
 static void close_gap(struct model *m, int queue, enum backfill_state state)
 {
     struct model_backfill *b = &m->queues[queue].backfill;
@@ -83,6 +83,7 @@ static void close_gap(struct model *m, int queue, enum backfill_state state)
     b->state = state;
     b->has_gap = true;
     b->until_ms = m->now_ms + 1;
+    b->roomy_since_ms = m->now_ms;
 }
 
 /* A group that had left is owed what was routed meanwhile, unless a purge has passed it. */
@@ -277,7 +278,6 @@ static void reset(struct model *m, struct model_topic *t, int queue, int64_t fro
     b->until_ms = was_behind ? b->until_ms : MIN(b->until_ms, to_ms);
     b->was_reset = true;
     b->is_rough = true;
-    b->roomy_since_ms = m->now_ms;
 }
 
 static bool is_in_progress(const struct model *m, int queue)
