@@ -44,9 +44,9 @@ if [ ${#new[@]} -gt 0 ] && ! clang-format --dry-run -Werror "${new[@]}" 2>/dev/n
 fi
 
 analyzed=("${new[@]}")
-if [ -n "$release" ] && changed=$(git diff --name-only "$release" -- && git ls-files --others -- '*.[ch]'); then
-    mapfile -t analyzed < <(printf '%s\n' "${new[@]}" | grep -xF "$changed")
-    mapfile -t tidied < <(printf '%s\n' "${new[@]}" | grep -vxF "$changed")
+if [ -n "$release" ] && changed=$(git diff --name-only "$release" -- && git ls-files --others --exclude-standard -- '*.[ch]'); then
+    mapfile -t analyzed < <(printf '%s\n' "${new[@]}" | grep -xFf <(printf '%s\n' "$changed"))
+    mapfile -t tidied < <(printf '%s\n' "${new[@]}" | grep -vxFf <(printf '%s\n' "$changed"))
     if [ "$mode" = --quick ]; then
         tidied=("${analyzed[@]}")
         analyzed=()
