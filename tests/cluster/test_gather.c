@@ -19,7 +19,8 @@ static void on_sent(void *ctx, const struct hf_error *error,
     struct outcome *o = ctx;
 
     assert_int_equal(count, results != NULL);
-    assert_true(count > 0 ? results->error.status == error->status : error->status != HF_OK);
+    assert_true(count > 0 ? results->error.status == error->status
+                          : error->status != HF_OK);
     o->endings++;
     o->status = count > 0 ? results->error.status : error->status;
     o->id = count > 0 ? results->id.low : 0;

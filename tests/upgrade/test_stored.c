@@ -302,7 +302,8 @@ static void names_are_known(const struct stored *s, struct cluster *c, int node)
 }
 
 /* Release 0.9.0 stored this copy with a length that it could not read itself. */
-static void a_resent_message_is_delivered(const struct stored *s, struct cluster *c, int node)
+static void a_resent_message_is_delivered(const struct stored *s, struct cluster *c,
+                                          int node)
 {
     char *shown = shown_read(path_of(s, "shown"));
     struct run r;

@@ -40,7 +40,8 @@ static const struct {
     {"413", "TooLarge", "The request or a message is too large."},
     {"415", "UnsupportedMediaType", "The request is compressed."},
     {"422", "PartlyStored",
-     "Only some messages of a batch are stored. Repeat those whose `results` have a status."},
+     "Only some messages of a batch are stored. Repeat those whose `results` have a "
+     "status."},
     {"429", "TooManyRequests",
      "The queue is full, paused or frozen, or a rate limit applies. Retry later."},
     {"500", "InternalError", "The cluster or the gateway has failed."},
@@ -143,7 +144,8 @@ static json_t *success(json_t *schemas, unsigned op)
             api_schema_of_record(schemas, field_named(record, "messages")->record,
                                  VIEW_DELIVERY));
     }
-    return response(api_batch_has_statuses((enum op_code)op) && !api_batch_needs_all((enum op_code)op)
+    return response(api_batch_has_statuses((enum op_code)op) &&
+                            !api_batch_needs_all((enum op_code)op)
                         ? "At least one entry succeeded. Check `failed`."
                         : "Success.",
                     JSON,

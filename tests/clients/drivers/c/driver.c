@@ -94,7 +94,8 @@ static json_t *batch(const char *queue, const json_t *messages)
         outgoing_read(json_array_get(messages, i), &outgoing[i]);
         entries[i] = outgoing[i].entry;
     }
-    rc = hf_send_parts(client, queue, &outgoing[0].part_of, entries, count, results, &failure);
+    rc = hf_send_parts(client, queue, &outgoing[0].part_of, entries, count, results,
+                       &failure);
     list = json_array();
     for (size_t i = 0; i < count; i++) {
         json_array_append_new(
