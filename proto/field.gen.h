@@ -372,6 +372,7 @@
     X(UNASSIGNED, 564, "unassigned", "bool") \
     X(REPLACES, 565, "replaces", "text") \
     X(COPY_FROM, 566, "copy_from", "text") \
+    X(UPDATE, 567, "update", "bool") \
     X(CONDITION, 577, "condition", "uint") \
     X(RELAY, 588, "relay", "bool") \
     X(REQUEST_ID, 600, "request_id", "uint") \

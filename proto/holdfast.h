@@ -353,8 +353,9 @@ HF_API void hf_policies_free(struct hf_policies *policies);
 HF_API int hf_queue_create(struct hf_client *client, const char *queue,
                            const struct hf_attribute *attributes, size_t count,
                            int *existed, struct hf_error *error);
-/* Create the queue if it is missing. An existing queue is not changed, whatever its
- * attributes, and the permission `send` or `receive` is enough for it. */
+/* Create the queue if it is missing. Otherwise set the given attributes, or fail and name the
+ * attribute in error->element. Labels are only for a new queue. While nothing differs, the
+ * permission `send` or `receive` is enough. */
 HF_API int hf_queue_ensure(struct hf_client *client, const char *queue,
                            const struct hf_attribute *attributes, size_t count,
                            int *existed, struct hf_error *error);

@@ -530,17 +530,22 @@ struct op_queue_create {
     /* your own strings to keep with the queue. They have no effect, and are not
      * compared if the queue exists; raw msgpack; 0..LIMIT_LABELS */
     struct slice labels;
-    /* succeed without a change if the queue exists, whatever its attributes. `send`
-     * or `receive` is then enough */
+    /* also succeed if the queue exists with other attributes. The clients' `ensure`
+     * and the HTTP API then set those that you name. While nothing changes, `send`
+     * or `receive` is enough */
     bool ensure;
     /* internal to the cluster; rejected in a request (with `ensure`: the leader saw
-     * the queue, so do not create it even if it has been deleted since) */
+     * the queue with nothing to update, so neither create nor change it) */
     bool existed;
     bool reserve; /* for workers: use the reserve of a full cluster or budget */
     /* for gateways, with `ensure`: if the queue is a consumer group that began after
      * the oldest message of its topic's history, and has neither lost a message nor
      * been reset, give it that history. This needs `receive` */
     bool from_first;
+    /* with `ensure`: if the queue exists, set the given attributes, except those
+     * that a policy overrides. Without it, they are only for a new queue. A change
+     * that could delete what the queue holds fails with QueueExists */
+    bool update;
 };
 
 struct op_queue_set {

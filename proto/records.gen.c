@@ -322,7 +322,7 @@ static const struct field op_queue_create_fields[] = {
      .meaning = "your own strings to keep with the queue. They have no effect, and are not compared if the queue exists"},
     {.number = FIELD_ENSURE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_queue_create, ensure), .high = 1,
-     .meaning = "succeed without a change if the queue exists, whatever its attributes. `send` or `receive` is then enough"},
+     .meaning = "also succeed if the queue exists with other attributes. The clients' `ensure` and the HTTP API then [set those that you name](attributes.md#declaring-a-queue-in-a-program). While nothing changes, `send` or `receive` is enough"},
     {.number = FIELD_EXISTED, .kind = KIND_BOOL,
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_queue_create, existed), .high = 1,
@@ -334,6 +334,10 @@ static const struct field op_queue_create_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(9),
      .offset = offsetof(struct op_queue_create, from_first), .high = 1,
      .meaning = "for gateways, with `ensure`: if the queue is a consumer group that began after the oldest message of its topic's history, and has neither lost a message nor been reset, give it that history. This needs `receive`"},
+    {.number = FIELD_UPDATE, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_queue_create, update), .high = 1,
+     .meaning = "with `ensure`: if the queue exists, set the given attributes, except those that a policy overrides. Without it, they are only for a new queue. A change that could delete what the queue holds fails with QueueExists"},
 };
 
 static uint64_t op_queue_create_present(const void *base)
@@ -347,7 +351,8 @@ static uint64_t op_queue_create_present(const void *base)
            (uint64_t)(r->ensure) << 3 |
            (uint64_t)(r->existed) << 4 |
            (uint64_t)(r->reserve) << 5 |
-           (uint64_t)(r->from_first) << 6;
+           (uint64_t)(r->from_first) << 6 |
+           (uint64_t)(r->update) << 7;
 }
 
 static const struct field op_queue_set_fields[] = {

@@ -65,6 +65,6 @@
     X(BUNDLE_RELEASE, bundle_release, 8, false)
 
 /* The highest level that any operation or field needs. */
-#define COMMAND_LEVEL_NEEDED 10u
+#define COMMAND_LEVEL_NEEDED 11u
 
 #endif

@@ -153,6 +153,7 @@
  *  11  release 0.10.0:
  *      errors are grouped by all lines of their exception, and selected outside their trace (lease/failed.h)
  *      a topic's history keeps the rank 0 (routing/topic_history.h)
+ *      a QUEUE_CREATE with `update` (ensure.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

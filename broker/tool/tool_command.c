@@ -796,10 +796,10 @@ const struct tool_command tool_commands[] = {
      "already exists with the same attributes. A dead-letter queue must exist before "
      "you name it in dead_letter.",
      queue_create_flags, tool_queue_create},
-    {"queue ensure", "QUEUE [NAME=VALUE...]", 1, 65, "create a queue unless it exists",
-     "The attributes are the same as for 'queue create'. An existing queue is left as it "
-     "is, and then the permission to send or receive is enough. Use this command in "
-     "start-up scripts.",
+    {"queue ensure", "QUEUE [NAME=VALUE...]", 1, 65, "create a queue, or set its attributes",
+     "The attributes are the same as for 'queue create'. If the queue exists, those that you "
+     "name are set, unless that could delete messages. While nothing differs, the permission "
+     "to send or receive is enough. Use this command in start-up scripts.",
      queue_create_flags, tool_queue_ensure},
     {"queue set", "QUEUE NAME=VALUE...", 1, 65, "change a queue's attributes",
      "The attributes are the same as for 'queue create', and changes take effect "

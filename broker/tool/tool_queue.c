@@ -57,9 +57,7 @@ static int create_with(struct tool *t, __typeof__(hf_queue_create) *create)
     if (create(client, t->words[0], attributes, count, &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    if (!existed || create == hf_queue_create) {
-        ineffective_warn(stderr, client, t->words[0], attributes, count);
-    }
+    ineffective_warn(stderr, client, t->words[0], attributes, count);
     if (t->json) {
         tool_print(json_pack("{s:s, s:b}", "queue", t->words[0], "existed", existed));
     } else {

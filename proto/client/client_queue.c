@@ -2,6 +2,9 @@
  * delete, purge, stats. */
 #include "proto/client/client.h"
 
+#include "proto/ensure_compare.h"
+
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +17,7 @@ static bool is_label(const struct hf_attribute *a)
 }
 
 /* Pack those that are labels, without the beginning of their names, or the others. */
-static struct slice pack(struct client_call *call, const struct hf_attribute *attributes,
+static struct slice pack(struct op_buffer *out, const struct hf_attribute *attributes,
                          size_t count, bool labels)
 {
     struct hf_attribute *some = calloc(count + 1, sizeof *some);
@@ -22,7 +25,7 @@ static struct slice pack(struct client_call *call, const struct hf_attribute *at
     size_t n = 0;
 
     if (some == NULL) {
-        call->bytes.failed = true;
+        out->failed = true;
         return packed;
     }
     for (size_t i = 0; i < count; i++) {
@@ -36,13 +39,16 @@ static struct slice pack(struct client_call *call, const struct hf_attribute *at
         }
     }
     if (n > 0 || (!labels && count > 0)) {
-        packed = client_pack_attributes(&call->bytes, some, n);
+        packed = client_pack_attributes(out, some, n);
     }
     free(some);
     return packed;
 }
 
-static int with_attributes(struct hf_client *c, enum op_code op, bool ensure,
+/* What a QUEUE_CREATE does if the queue exists with other attributes. */
+enum if_different { DIFFERENT_FAILS, DIFFERENT_STAYS, DIFFERENT_IS_SET };
+
+static int with_attributes(struct hf_client *c, enum op_code op, enum if_different different,
                            const char *queue, const struct hf_attribute *attributes,
                            size_t count, int *existed, struct hf_error *error)
 {
@@ -58,8 +64,8 @@ static int with_attributes(struct hf_client *c, enum op_code op, bool ensure,
     /* Slices into the buffer must not move. */
     (void)op_buffer_reserve(&call->bytes,
                             2 * client_attributes_size(attributes, count) + 16);
-    packed = pack(call, attributes, count, false);
-    labels = pack(call, attributes, count, true);
+    packed = pack(&call->bytes, attributes, count, false);
+    labels = pack(&call->bytes, attributes, count, true);
     if (call->bytes.failed) {
         client_call_free(call);
         return client_out_of_memory(error);
@@ -68,9 +74,10 @@ static int with_attributes(struct hf_client *c, enum op_code op, bool ensure,
         call->request.queue_create.queue = slice_text(queue);
         call->request.queue_create.attributes = packed;
         call->request.queue_create.labels = labels;
-        call->request.queue_create.ensure = ensure;
+        call->request.queue_create.ensure = different != DIFFERENT_FAILS;
+        call->request.queue_create.update = different == DIFFERENT_IS_SET;
         /* Workers call it when they start, which they must be able to do in a full cluster. */
-        call->request.queue_create.reserve = ensure;
+        call->request.queue_create.reserve = different != DIFFERENT_FAILS;
     } else {
         call->request.queue_set.queue = slice_text(queue);
         call->request.queue_set.attributes = packed;
@@ -87,22 +94,75 @@ int hf_queue_create(struct hf_client *c, const char *queue,
                     const struct hf_attribute *attributes, size_t count, int *existed,
                     struct hf_error *error)
 {
-    return with_attributes(c, OP_QUEUE_CREATE, false, queue, attributes, count, existed,
-                           error);
+    return with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_FAILS, queue, attributes, count,
+                           existed, error);
+}
+
+/* Fail unless the queue has these attributes. */
+static int compare_attributes(struct hf_client *c, const char *queue,
+                              const struct hf_attribute *attributes, size_t count,
+                              struct hf_error *error)
+{
+    struct client_answer *shown;
+    struct client_call *call;
+    struct op_buffer named = {0};
+    int rc = client_call_about(OP_QUEUE_SHOW, queue, &call, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call->request.queue_show.queue = slice_text(queue);
+    rc = client_ask(c, call, NULL, &shown, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    const struct op_queue_list_reply *list = &shown->reply.queue_list;
+    const struct slice packed = pack(&named, attributes, count, false);
+    const struct slice name = ensure_first_difference(
+        packed, list->count > 0 ? list->queues->attributes : (struct slice){0});
+
+    if (named.failed) {
+        rc = client_out_of_memory(error);
+    } else if (name.data != NULL) {
+        rc = client_error(error, HF_E_QUEUE_EXISTS, ENSURE_DIFFERS_FORMAT, (int)name.len,
+                          (const char *)name.data);
+        if (error != NULL) {
+            (void)snprintf(error->element, sizeof error->element, "%.*s", (int)name.len,
+                           (const char *)name.data);
+        }
+    }
+    op_buffer_done(&named);
+    client_answer_free(shown);
+    return rc;
 }
 
 int hf_queue_ensure(struct hf_client *c, const char *queue,
                     const struct hf_attribute *attributes, size_t count, int *existed,
                     struct hf_error *error)
 {
-    return with_attributes(c, OP_QUEUE_CREATE, true, queue, attributes, count, existed, error);
+    int was_there = 0;
+    int rc = with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_IS_SET, queue, attributes, count,
+                             &was_there, error);
+
+    if (rc == HF_E_UNSUPPORTED) { /* The cluster is at level 10. */
+        rc = with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_STAYS, queue, attributes, count,
+                             &was_there, error);
+        if (rc == HF_OK && was_there && count > 0) {
+            rc = compare_attributes(c, queue, attributes, count, error);
+        }
+    }
+    if (rc == HF_OK && existed != NULL) {
+        *existed = was_there;
+    }
+    return rc;
 }
 
 int hf_queue_set(struct hf_client *c, const char *queue,
                  const struct hf_attribute *attributes, size_t count,
                  struct hf_error *error)
 {
-    return with_attributes(c, OP_QUEUE_SET, false, queue, attributes, count, NULL, error);
+    return with_attributes(c, OP_QUEUE_SET, DIFFERENT_IS_SET, queue, attributes, count, NULL,
+                           error);
 }
 
 static int counting(struct hf_client *c, struct client_call *call, uint64_t *count,

@@ -3,11 +3,11 @@
 /* The cluster levels that operations, fields and queue attributes need. */
 #include "proto/client/level_check.h"
 
-const uint32_t level_needed = 10;
+const uint32_t level_needed = 11;
 
 const struct level_rule *const level_tables[] = {
     (const struct level_rule[]){{7, "CONNECTION_LIST", 3, 3, 0}, {8, "CONNECTION_CLOSE", 3, 3, 0},
-        {10, "QUEUE_CREATE", 1, 10, 2}, {11, "QUEUE_SET", 1, 10, 3}, {13, "QUEUE_LIST", 1, 4, 4},
+        {10, "QUEUE_CREATE", 1, 11, 2}, {11, "QUEUE_SET", 1, 10, 3}, {13, "QUEUE_LIST", 1, 4, 4},
         {15, "QUEUE_PURGE", 1, 7, 5}, {17, "QUEUE_HISTORY", 3, 3, 0}, {18, "QUEUE_SEARCH", 3, 3, 0},
         {19, "QUEUE_CONTENTS", 3, 3, 0}, {21, "SEND", 1, 7, 7}, {22, "RECEIVE", 1, 6, 8},
         {23, "SETTLE", 1, 8, 10}, {25, "PEEK", 1, 10, 11}, {27, "MODIFY", 1, 6, 12}, {28, "GET", 1, 7, 13},
@@ -38,7 +38,7 @@ const struct level_rule *const level_tables[] = {
         {0, "group_rate", 4, 4, 0}, {0, "temporary", 4, 4, 0}, {0, "keep_finished", 7, 7, 0},
         {0, "max_crashes", 10, 10, 0}, {0}},
     (const struct level_rule[]){{4, "attributes", 1, 10, 1}, {230, "labels", 2, 2, 0}, {557, "ensure", 5, 5, 0},
-        {674, "reserve", 7, 7, 0}, {952, "from_first", 9, 9, 0}, {0}},
+        {674, "reserve", 7, 7, 0}, {952, "from_first", 9, 9, 0}, {567, "update", 11, 11, 0}, {0}},
     (const struct level_rule[]){{4, "attributes", 1, 10, 1}, {230, "labels", 2, 2, 0},
         {251, "if_labels", 5, 5, 0}, {0}},
     (const struct level_rule[]){{27, "id", 4, 4, 0}, {0}},

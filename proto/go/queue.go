@@ -37,13 +37,46 @@ func (q *Queue) Create(ctx context.Context, options ...QueueOption) error {
 	return err
 }
 
-// Ensure creates the queue if it is missing, and otherwise changes nothing, whatever its attributes. If the
-// queue exists, the permission to send or receive is enough.
+// Ensure creates the queue if it is missing. Otherwise it sets the given attributes, or returns an error that
+// names the attribute. While nothing differs, the permission to send or receive is enough.
 func (q *Queue) Ensure(ctx context.Context, options ...QueueOption) error {
 	// Workers call this when they start, which they must be able to do in a full cluster.
-	request := wire.QueueCreateRequest{Queue: q.name, Attributes: attributes(options), Ensure: true, Reserve: true}
-	_, err := q.client.Ops.QueueCreate(ctx, request)
-	return err
+	request := wire.QueueCreateRequest{
+		Queue: q.name, Attributes: attributes(options), Ensure: true, Update: true, Reserve: true,
+	}
+	if _, err := q.client.Ops.QueueCreate(ctx, request); !hasStatus(err, wire.StatusUnsupported) {
+		return err
+	}
+	// The cluster is at level 10, so the attributes can only be compared.
+	request.Update = false
+	reply, err := q.client.Ops.QueueCreate(ctx, request)
+	if err != nil || !reply.Existed || len(options) == 0 {
+		return err
+	}
+	return q.compare(ctx, request.Attributes)
+}
+
+// compare returns an error unless the queue has these attributes.
+func (q *Queue) compare(ctx context.Context, named map[string]any) error {
+	reply, err := q.client.Ops.QueueShow(ctx, wire.QueueShowRequest{Queue: q.name})
+	if err != nil {
+		return err
+	}
+	if len(reply.QueueInfos) != 1 {
+		return errorf(wire.StatusProtocolError, "the response describes %d queues", len(reply.QueueInfos))
+	}
+	for name, value := range named {
+		if duration, ok := value.(time.Duration); ok {
+			value = (duration + time.Millisecond - 1).Milliseconds() // rounded up, as in the request
+		}
+		if reply.QueueInfos[0].Attributes[name] != value {
+			differs := errorf(wire.StatusQueueExists, "the queue exists with another %s, which ensure can change "+
+				"only at cluster level 11: use queue set to change it", name)
+			differs.Element = name
+			return differs
+		}
+	}
+	return nil
 }
 
 // Set changes attributes of the queue.

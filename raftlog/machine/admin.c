@@ -3,6 +3,7 @@
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/ensure.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/active.h"
 #include "raftlog/machine/lease/dead_count.h"
@@ -119,12 +120,24 @@ static bool is_ensured(struct machine *m, const struct op_queue_create *op)
     return op->ensure && (op->existed || queue_find(&m->queues, op->queue) != NULL);
 }
 
+/* Gives the attributes of a new queue, or of an existing one that is ensured. */
+static int check_create_or_ensure(struct machine *m, const struct op_queue_create *op,
+                                  struct queue_config *config, struct op_error *error)
+{
+    const struct queue *q = queue_find(&m->queues, op->queue);
+
+    if (!is_ensured(m, op)) {
+        return check_create(m, op, config, error);
+    }
+    return q != NULL ? ensure_check(m, q, op, config, error) : HF_OK;
+}
+
 int check_queue_create(struct machine *m, const struct op_queue_create *op,
                        struct op_error *error)
 {
     struct queue_config config;
 
-    return is_ensured(m, op) ? HF_OK : check_create(m, op, &config, error);
+    return check_create_or_ensure(m, op, &config, error);
 }
 
 void apply_queue_create(struct machine *m, const struct apply *a)
@@ -134,8 +147,11 @@ void apply_queue_create(struct machine *m, const struct apply *a)
     struct queue *q = queue_find(&m->queues, op->queue);
     const bool ensured = is_ensured(m, op);
 
-    if (!ensured && check_create(m, op, &config, &a->reply->error) != HF_OK) {
+    if (check_create_or_ensure(m, op, &config, &a->reply->error) != HF_OK) {
         return;
+    }
+    if (ensured && q != NULL && queue_config_differs(&q->config, &config) != QUEUE_ATTRIBUTES) {
+        admin_configure(m, q, &config);
     }
     if (q != NULL && !queue_is_frozen(q)) {
         unused_renew(m, q);

@@ -313,6 +313,8 @@ void machine_failed_list(struct machine *m, const struct op_failed_list *op,
 struct slice machine_queue_label(struct machine *m, struct slice queue, struct slice label);
 /* Counts the queues whose names continue this prefix, up to `most`. */
 uint32_t machine_count_queues(struct machine *m, struct slice prefix, uint32_t most);
+/* The first attribute of an existing queue that this request would change, or NULL. See ensure.h. */
+const char *machine_ensure_changes(struct machine *m, const struct op_queue_create *op);
 /* The name of a queue's dead-letter queue, borrowed; absent unless both exist. */
 struct slice machine_dead_letter_queue(struct machine *m, struct slice name);
 /* Take a step of counting the dead letters of all queues, as is needed after a start. True:

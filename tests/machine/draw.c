@@ -594,6 +594,29 @@ static void draw_old_retention(const struct episode *e, struct slice name,
     }
 }
 
+/* For a queue that exists, config->temporary is -1 unless the request names it. */
+static void draw_ensure(struct episode *e, struct op_request *q, struct model_config *config)
+{
+    const struct slice name = draw_queue_name(e);
+    const struct model_queue *queue = e->model.queues;
+
+    while (!slice_equal(name, slice_text(queue->name))) {
+        queue++;
+    }
+    if (queue->exists) {
+        *config = queue->config;
+        config->temporary = -1;
+    } else {
+        model_policy_start(&e->model, name, config);
+    }
+    q->op = OP_QUEUE_CREATE;
+    q->queue_create = (struct op_queue_create){
+        .queue = name, .ensure = true, .update = true, .existed = one_in(e, 4)};
+    if (!one_in(e, 4)) {
+        q->queue_create.attributes = draw_attributes(e, config);
+    }
+}
+
 static void draw_any(struct episode *e, struct op_request *q, struct model_config *config)
 {
     uint64_t dice = below(e, 1000);
@@ -640,6 +663,8 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
         draw_replay(e, q);
     } else if (dice < 922 && e->model.level >= 2) {
         draw_reclaim(e, q);
+    } else if (dice < 930 && e->model.level >= 11 && one_in(e, 3)) {
+        draw_ensure(e, q, config);
     } else if (dice < 930) {
         q->op = OP_QUEUE_CREATE;
         q->queue_create.queue = draw_new_name(e);

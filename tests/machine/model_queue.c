@@ -160,6 +160,57 @@ void model_policy_start(const struct model *m, struct slice name, struct model_c
     }
 }
 
+static bool is_tighter(int64_t before, int64_t after)
+{
+    return after != 0 && (before == 0 || after < before);
+}
+
+/* Whether the new attributes could delete something of a queue that has these kinds of data. */
+static bool could_delete(const struct model_config *old, const struct model_config *new,
+                         bool messages, bool acked, bool history)
+{
+    const bool displaces =
+        new->on_full == 2 && (old->on_full != 2 || is_tighter(old->max_bytes, new->max_bytes) ||
+                              is_tighter(old->max_messages, new->max_messages));
+    const bool goes_sooner =
+        new->unused_with_messages &&
+        (!old->unused_with_messages || is_tighter(old->unused_after, new->unused_after));
+    const bool keeps_less = new->retain_acked < old->retain_acked ||
+                            is_tighter(old->retain_acked_bytes, new->retain_acked_bytes) ||
+                            new->acked_expendable > old->acked_expendable;
+
+    return (messages && (is_tighter(old->retention, new->retention) ||
+                         new->on_expire < old->on_expire || displaces || goes_sooner)) ||
+           ((acked || history) && (keeps_less || goes_sooner)) ||
+           (history && new->keep_finished < old->keep_finished);
+}
+
+/* Apply the attributes of an `ensure` to a queue that exists. */
+static bool update(struct model *m, int i, const struct op_queue_create *op,
+                   struct model_config wanted, const struct op_reply *reply)
+{
+    const struct model_queue *q = &m->queues[i];
+    const bool names_temporary = wanted.temporary >= 0;
+    const bool messages = model_count_all(m, i) + q->backfill.lag > 0;
+    /* The machine removes old statuses at a time of its choice. */
+    const bool history = reply->error.status == HF_E_QUEUE_EXISTS;
+    uint64_t bytes;
+
+    wanted.temporary = names_temporary ? wanted.temporary : q->config.temporary;
+    wanted.lease = policy_lease(m, op->queue, true, 0) != 0 ? q->config.lease : wanted.lease;
+    if (memcmp(&q->config, &wanted, sizeof wanted) == 0) {
+        return model_same_status(m, reply->error.status, HF_OK);
+    }
+    if (op->existed || q->frozen) {
+        return model_same_status(m, reply->error.status, op->existed ? HF_E_CONFLICT : HF_E_FROZEN);
+    }
+    if (could_delete(&q->config, &wanted, messages, model_count_acked(m, i, &bytes) > 0, history)) {
+        return model_same_status(m, reply->error.status, HF_E_QUEUE_EXISTS);
+    }
+    wanted.temporary = names_temporary ? wanted.temporary : 0;
+    return model_queue_set(m, &(struct op_queue_set){.queue = op->queue}, &wanted, reply);
+}
+
 bool model_queue_create(struct model *m, const struct op_queue_create *op,
                         const struct model_config *config, const struct op_reply *reply)
 {
@@ -167,6 +218,13 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     int64_t overridden = policy_lease(m, op->queue, true, 0);
     struct model_config own = *config;
 
+    if (op->update && i >= 0) {
+        const bool same = update(m, i, op, *config, reply);
+
+        if (!same || reply->error.status != HF_OK) {
+            return same;
+        }
+    }
     if (op->ensure && i >= 0 && !m->queues[i].frozen) {
         if (op->from_first) {
             model_backfill_start_from_first(m, i);

@@ -30,6 +30,8 @@ expect()
 expect 200 topic-create '{"topic": "t"}'
 expect 200 queue-create '{"queue": "q"}'
 expect 200 queue-create '{"queue": "q", "ensure": true}'
+expect 200 queue-create '{"queue": "q", "ensure": true, "attributes": {"fair": "none", "strict_receipts": false}}'
+expect 409 queue-create '{"queue": "q", "ensure": true, "attributes": {"fair": "none", "lease": "77s"}}'
 expect 200 topic-check '{"topic": "t", "filter": "a"}'
 expect 200 topic-subscribe '{"topic": "t", "queue": "q", "where": null}'
 expect 204 queues/q/receive ''

@@ -352,7 +352,7 @@ if [ "$level" -ge 2 ]; then
         shows() { hf "${@:1:$#-1}" --json | grep "${!#}"; }
         # A suspect that waits for its turn, and one that runs alone. The queue sqs has a listed retry.
         hf queue ensure crashes
-        hf queue ensure crashes lease=1s
+        hf queue ensure crashes
         for group in g h; do hf send crashes suspect --group $group; done
         receipt_of crashes '"lease": 1, "max": 2'
         await shows stats crashes '"ready":2,'
@@ -490,7 +490,8 @@ if [ "$level" -ge 2 ]; then
         # A job that has crashed its worker: parked, and then with the history of a dead letter.
         hf queue create fatal-dead
         for target in '' fatal-dead; do
-            hf queue ensure fatal max_crashes=1 dead_letter=$target
+            hf queue ensure fatal max_crashes=1
+            hf queue set fatal dead_letter=$target
             hf send fatal crash
             receipt_of fatal '"lease": 1'
             await shows stats fatal '"ready":1,'

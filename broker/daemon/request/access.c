@@ -533,7 +533,29 @@ bool access_only_ensures(struct machine *m, const struct op_request *r)
     struct machine_queue q;
 
     return r->op == OP_QUEUE_CREATE && r->queue_create.ensure &&
-           machine_find_queue(m, r->queue_create.queue, &q) == HF_OK;
+           machine_find_queue(m, r->queue_create.queue, &q) == HF_OK &&
+           machine_ensure_changes(m, &r->queue_create) == NULL;
+}
+
+/* A caller without any of the first permissions must not learn whether the queue exists. */
+static int ensure_needs(const struct asking *q, const struct op_request *r)
+{
+    const struct op_queue_create *op = &r->queue_create;
+    const char *attribute;
+    int rc = needs(q, (op->from_first ? 0 : RIGHT_SEND) | RIGHT_RECEIVE | RIGHT_MANAGE, op->queue);
+
+    if (rc != HF_OK || access_only_ensures(q->machine, r)) {
+        return rc;
+    }
+    rc = row_needs(q, rows[r->op].needs, op->queue);
+    rc = rc != HF_OK ? rc : content_needs(q, r);
+    attribute = machine_ensure_changes(q->machine, op);
+    if (rc != HF_E_ACCESS_DENIED || attribute == NULL) {
+        return rc;
+    }
+    return forbid(q, attribute,
+                  sentence(q->arena, "the queue exists with another %s, and %.*s", attribute,
+                           (int)q->error->message.len, (const char *)q->error->message.data));
 }
 
 int access_check(struct auth *a, struct machine *m, const struct op_request *r,
@@ -550,13 +572,8 @@ int access_check(struct auth *a, struct machine *m, const struct op_request *r,
     if (broadcast_allows(a, m, r, arena)) {
         return HF_OK;
     }
-    /* A caller without any of these must not learn whether the queue exists. */
     if (r->op == OP_QUEUE_CREATE && r->queue_create.ensure) {
-        rc = needs(&q, (r->queue_create.from_first ? 0 : RIGHT_SEND) | RIGHT_RECEIVE | RIGHT_MANAGE,
-                   r->queue_create.queue);
-        if (rc != HF_OK || access_only_ensures(m, r)) {
-            return rc;
-        }
+        return ensure_needs(&q, r);
     }
     rc = row_needs(&q, rows[r->op].needs, access_target(r));
     /* The usual advice, to ask for the cluster permission, would end a team's isolation. */

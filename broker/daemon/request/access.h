@@ -19,7 +19,8 @@ uint64_t access_number(const struct op_request *request);
 /* Does the operation have such a name or number at all? */
 bool access_has_target(enum op_code op);
 
-/* Whether the request is a QUEUE_CREATE with `ensure` of a queue that exists. */
+/* Whether the request is a QUEUE_CREATE with `ensure` of a queue that exists, and changes
+ * none of its attributes. */
 bool access_only_ensures(struct machine *m, const struct op_request *r);
 
 #endif

@@ -9,6 +9,7 @@
     {OP_QUEUE_CREATE, 557, "ensure", ""}, \
     {OP_QUEUE_CREATE, 674, "reserve", ""}, \
     {OP_QUEUE_CREATE, 952, "from_first", ""}, \
+    {OP_QUEUE_CREATE, 567, "update", ""}, \
     {OP_QUEUE_CREATE, 230, "labels.{}", ""}, \
     {OP_QUEUE_SET, 4, "{}", ""}, \
     {OP_QUEUE_SET, 230, "labels.{}", ""}, \

@@ -95,7 +95,7 @@ static bool may_create(struct auth *a, struct machine *m,
     const struct op_topic_show show = {.topic = topic_of(op->queue)};
     struct op_reply reply = {.op = OP_TOPIC_SHOW};
 
-    if (!broadcast_may_receive(a, m, op->queue) ||
+    if (op->update || !broadcast_may_receive(a, m, op->queue) ||
         !has_exact_settings(op->attributes)) {
         return false;
     }

@@ -99,8 +99,8 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
 
     switch (request->op) {
     case OP_QUEUE_CREATE:
-        /* An `ensure` of an existing queue needs neither disk space nor the permission to
-         * create. So it must not create the queue if a deletion overtakes it. */
+        /* An `ensure` that finds nothing to do needs neither disk space nor `manage`. So it
+         * must not create or change the queue if another request overtakes it. */
         request->queue_create.existed = access_only_ensures(m, request);
         return request->queue_create.existed;
     case OP_TOKEN_CREATE:

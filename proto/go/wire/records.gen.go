@@ -409,13 +409,18 @@ type QueueCreateRequest struct {
 	// Labels: your own strings to keep with the queue. They have no effect, and are not compared if the queue
 	// exists.
 	Labels map[string]any
-	// Ensure: succeed without a change if the queue exists, whatever its attributes. send or receive is then enough.
+	// Ensure: also succeed if the queue exists with other attributes. The clients' ensure and the HTTP API then set
+	// those that you name. While nothing changes, send or receive is enough.
 	Ensure bool
 	// Reserve: for workers: use the reserve of a full cluster or budget.
 	Reserve bool
 	// FromFirst: for gateways, with ensure: if the queue is a consumer group that began after the oldest message of
 	// its topic's history, and has neither lost a message nor been reset, give it that history. This needs receive.
 	FromFirst bool
+	// Update: with ensure: if the queue exists, set the given attributes, except those that a policy overrides.
+	// Without it, they are only for a new queue. A change that could delete what the queue holds fails with
+	// QueueExists.
+	Update bool
 }
 
 func (r *QueueCreateRequest) encode(e *encoder) {
@@ -442,6 +447,10 @@ func (r *QueueCreateRequest) encode(e *encoder) {
 		e.field(&m, 952)
 		e.bool(r.FromFirst)
 	}
+	if r.Update {
+		e.field(&m, 567)
+		e.bool(r.Update)
+	}
 	e.endRecord(m)
 }
 
@@ -460,6 +469,8 @@ func (r *QueueCreateRequest) decode(d *decoder) {
 			r.Reserve = d.bool()
 		case 952:
 			r.FromFirst = d.bool()
+		case 567:
+			r.Update = d.bool()
 		default:
 			d.skip()
 		}

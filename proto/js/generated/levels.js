@@ -2,11 +2,11 @@
 
 "use strict";
 
-const LEVEL_NEEDED = 10;
+const LEVEL_NEEDED = 11;
 
 /** @type {[key: number, name: string, level: number, highest: number, table: number][][]} */
 const LEVEL_TABLES = [
-    [[7, "CONNECTION_LIST", 3, 3, 0], [8, "CONNECTION_CLOSE", 3, 3, 0], [10, "QUEUE_CREATE", 1, 10, 2],
+    [[7, "CONNECTION_LIST", 3, 3, 0], [8, "CONNECTION_CLOSE", 3, 3, 0], [10, "QUEUE_CREATE", 1, 11, 2],
         [11, "QUEUE_SET", 1, 10, 3], [13, "QUEUE_LIST", 1, 4, 4], [15, "QUEUE_PURGE", 1, 7, 5],
         [17, "QUEUE_HISTORY", 3, 3, 0], [18, "QUEUE_SEARCH", 3, 3, 0], [19, "QUEUE_CONTENTS", 3, 3, 0],
         [21, "SEND", 1, 7, 7], [22, "RECEIVE", 1, 6, 8], [23, "SETTLE", 1, 8, 10], [25, "PEEK", 1, 10, 11],
@@ -36,7 +36,7 @@ const LEVEL_TABLES = [
         [0, "rate_period", 4, 4, 0], [0, "rate_burst", 4, 4, 0], [0, "group_rate", 4, 4, 0],
         [0, "temporary", 4, 4, 0], [0, "keep_finished", 7, 7, 0], [0, "max_crashes", 10, 10, 0]],
     [[4, "attributes", 1, 10, 1], [230, "labels", 2, 2, 0], [557, "ensure", 5, 5, 0], [674, "reserve", 7, 7, 0],
-        [952, "from_first", 9, 9, 0]],
+        [952, "from_first", 9, 9, 0], [567, "update", 11, 11, 0]],
     [[4, "attributes", 1, 10, 1], [230, "labels", 2, 2, 0], [251, "if_labels", 5, 5, 0]],
     [[27, "id", 4, 4, 0]],
     [[353, "history", 7, 7, 0]],

@@ -146,7 +146,10 @@ export interface QueueCreateInput {
   attributes?: Readonly<Record<string, unknown>>;
   /** your own strings to keep with the queue. They have no effect, and are not compared if the queue exists */
   labels?: Readonly<Record<string, unknown>>;
-  /** succeed without a change if the queue exists, whatever its attributes. `send` or `receive` is then enough */
+  /**
+   * also succeed if the queue exists with other attributes. The clients' `ensure` and the HTTP API then set those
+   * that you name. While nothing changes, `send` or `receive` is enough
+   */
   ensure?: boolean;
   /** for workers: use the reserve of a full cluster or budget */
   reserve?: boolean;
@@ -155,6 +158,11 @@ export interface QueueCreateInput {
    * topic's history, and has neither lost a message nor been reset, give it that history. This needs `receive`
    */
   fromFirst?: boolean;
+  /**
+   * with `ensure`: if the queue exists, set the given attributes, except those that a policy overrides. Without
+   * it, they are only for a new queue. A change that could delete what the queue holds fails with QueueExists
+   */
+  update?: boolean;
 }
 
 export interface QueueSetInput {

@@ -99,6 +99,7 @@ const queueCreateRecord = {
   ensure: { number: 557, type: "bool" },
   reserve: { number: 674, type: "bool" },
   fromFirst: { number: 952, type: "bool" },
+  update: { number: 567, type: "bool" },
 };
 
 /** @type {Table} */

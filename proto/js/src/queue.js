@@ -2,6 +2,7 @@
 
 const { randomBytes } = require("#platform").crypto;
 const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.js");
+const { QueueExists, Unsupported } = require("../generated/errors.js");
 const { durationAttributes, Op } = require("../generated/spec.js");
 const { Bundle, toBundleStatus } = require("./bundle.js");
 const jobs = require("./jobs.js");
@@ -61,7 +62,35 @@ class Queue {
   async ensure(attributes = {}) {
     // Workers call this when they start, which they must be able to do in a full cluster.
     const fields = { attributes: queueAttributes(attributes), ensure: true, reserve: true };
-    return !(await this.#call(Op.QUEUE_CREATE, fields)).existed;
+    try {
+      return !(await this.#call(Op.QUEUE_CREATE, { ...fields, update: true })).existed;
+    } catch (error) {
+      if (!(error instanceof Unsupported)) {
+        throw error;
+      }
+    }
+    // The cluster is at level 10, so the attributes can only be compared.
+    const { existed } = await this.#call(Op.QUEUE_CREATE, fields);
+    if (existed) {
+      await this.#compare(fields.attributes);
+    }
+    return !existed;
+  }
+
+  /**
+   * Rejects unless the queue has these attributes.
+   * @param {Record<string, unknown>} attributes
+   */
+  async #compare(attributes) {
+    const named = Object.entries(attributes).filter(([, value]) => value !== undefined);
+    const shown = named.length > 0 ? (await this.#call(Op.QUEUE_SHOW, {})).queueInfos[0].attributes : {};
+    const [element] = named.find(([name, value]) => String(shown[name]) !== String(value)) ?? [];
+    if (element !== undefined) {
+      const message =
+        `the queue exists with another ${element}, which ensure can change only at cluster level 11: ` +
+        "use queue set to change it";
+      throw new QueueExists(message, { details: { element, message } });
+    }
   }
 
   /** @type {api.Queue<T>["set"]} */

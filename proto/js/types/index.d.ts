@@ -224,7 +224,7 @@ export interface Queue<T = unknown> {
   readonly name: string;
   /** Resolves to false if the queue existed, and rejects with `QueueExists` if its attributes differ. */
   create(attributes?: records.QueueAttributes): Promise<boolean>;
-  /** Creates the queue if it is missing, and resolves to whether it did. An existing queue is left as it is. */
+  /** Creates the queue if it is missing, and resolves to whether it did. Otherwise it sets these attributes. */
   ensure(attributes?: records.QueueAttributes): Promise<boolean>;
   /** Changes these attributes of the queue, and keeps the others. */
   set(attributes: records.QueueAttributes): Promise<void>;

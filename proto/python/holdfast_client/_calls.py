@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Iterable, Mapping
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, Unpack
@@ -15,8 +15,9 @@ from ._reserve import current_allowance
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import DURATION_ATTRIBUTES, Field, Op
 from ._values import Duration, Fields, id_bytes, milliseconds, pack, unix_ms
-from .errors import InFlight, InvalidArgument, MessageNotFound, UnknownOutcome
+from .errors import InFlight, InvalidArgument, MessageNotFound, QueueExists, UnknownOutcome, Unsupported
 from .records import (
+    Error,
     ModifyKind,
     QueueAttributes,
     QueueInfo,
@@ -96,11 +97,37 @@ def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     return not (yield Request(Op.QUEUE_CREATE, _with_attributes(self, attributes))).fields.get(Field.EXISTED)
 
 
-def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
-    """Create the queue with these attributes if it is missing. Otherwise change nothing, and return False."""
+def _ensure(self: Named, fields: Fields) -> Plan[bool]:
     # Workers call this when they start, which they must be able to do in a full cluster.
-    fields = {**_with_attributes(self, attributes), Field.ENSURE: True, Field.RESERVE: True}
-    return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
+    reply = yield Request(Op.QUEUE_CREATE, {**fields, Field.ENSURE: True, Field.RESERVE: True})
+    return not reply.fields.get(Field.EXISTED)
+
+
+def create_if_missing(self: Named, defaults: QueueAttributes) -> Plan[bool]:
+    """For the adapters, whose defaults must not replace what an operator has set. Returns False if it existed."""
+    return _ensure(self, _with_attributes(self, defaults))
+
+
+def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
+    """Create the queue if it is missing. Otherwise set these attributes, and return False.
+
+    If an attribute cannot be set, the error's `element` names it.
+    """
+    fields = _with_attributes(self, attributes)
+    with suppress(Unsupported):
+        return (yield from _ensure(self, {**fields, Field.UPDATE: True}))
+    # The cluster is at level 10, so the attributes can only be compared.
+    created = yield from _ensure(self, fields)
+    if attributes and not created:
+        [shown] = (yield Request(Op.QUEUE_SHOW, {Field.QUEUE: self.name})).fields[Field.QUEUE_INFOS]
+        for name, value in fields[Field.ATTRIBUTES].items():
+            if (name, value) not in shown[Field.ATTRIBUTES].items():
+                message = (
+                    f"the queue exists with another {name}, which ensure can change only at cluster level 11: "
+                    "use queue set to change it"
+                )
+                raise QueueExists(message, Error.decode({Field.ELEMENT: name, Field.MESSAGE: message}))
+    return created
 
 
 def set(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[None]:

@@ -86,6 +86,7 @@ def queue_create(
     ensure: bool | None = None,
     reserve: bool | None = None,
     from_first: bool | None = None,
+    update: bool | None = None,
 ) -> Plan[records.QueueCreateReply]:
     """Create a queue. If it already exists with the same attributes, the response has `existed`. With other attributes
     the request fails with QueueExists, and `element` names the first attribute that differs."""
@@ -101,6 +102,8 @@ def queue_create(
         fields[674] = reserve
     if from_first is not None:
         fields[952] = from_first
+    if update is not None:
+        fields[567] = update
     return records.QueueCreateReply.decode((yield Request(Op.QUEUE_CREATE, fields)).fields)
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from functools import partial
 
-from ._calls import produce
+from ._calls import create_if_missing, produce
 from ._core.call import Outcome, Reply, Request
 from ._error import HoldfastError
 from ._outgoing import entry
@@ -72,7 +72,7 @@ class ResultStore:
                 send()
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
-            self._queue.ensure(**attributes)
+            blocking(create_if_missing)(self._queue, attributes)
             send()
 
     def has(self, key: str) -> bool:

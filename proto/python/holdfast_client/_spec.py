@@ -491,6 +491,7 @@ class Field:
     UNASSIGNED: Final = 564
     REPLACES: Final = 565
     COPY_FROM: Final = 566
+    UPDATE: Final = 567
     CONDITION: Final = 577
     RELAY: Final = 588
     REQUEST_ID: Final = 600

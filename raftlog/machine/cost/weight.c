@@ -36,7 +36,12 @@ static uint32_t routing_records(struct machine *m, struct slice topic)
 
 static uint32_t create_records(struct machine *m, const struct op_queue_create *op)
 {
-    if (queue_find(&m->queues, op->queue) != NULL) {
+    const bool exists = queue_find(&m->queues, op->queue) != NULL;
+
+    if (exists && op->update) { /* A change reviews the groups, as in a QUEUE_SET. */
+        return (op->existed ? 1 : STEP(REVIEW_GROUPS)) + m->policies.count;
+    }
+    if (exists) {
         return op->ensure ? 1 : 1 + m->policies.count;
     }
     /* Every queue whose dead letters go to this name is visited. */

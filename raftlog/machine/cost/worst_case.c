@@ -246,6 +246,9 @@ static struct cost worst_queue_create(const struct op_queue_create *op)
     if (op->from_first) {
         add(&cost, attachment());
     }
+    if (op->update && !op->existed) {
+        add(&cost, reconfiguration(STEP(REVIEW_GROUPS)));
+    }
     return cost;
 }
 

@@ -170,6 +170,20 @@ def level_of_a_leader_that_does_not_serve_yet_refuses_nothing(t: Context) -> Non
 
 
 @case()
+def ensure_only_compares_at_level_10(t: Context) -> None:
+    Mock(t, 10)
+    client, settings = t.driver(), {"queue": t.queue, "max_failures": 5, "lease_ms": 90_000}
+    client.do("ensure", **settings)
+    t.cluster.call("QUEUE_SET", queue=t.queue, attributes={"rate": 7})
+    client.do("ensure", **settings)
+    for name, change in ("max_failures", {"max_failures": 6}), ("lease", {"lease_ms": 90_001}):
+        error = client.error("ensure", **settings | change)
+        assert (error["status"], error["element"]) == ("QueueExists", name), error
+    assert not any("update" in request.fields for request in t.network.requests("QUEUE_CREATE"))
+    client.do("ensure", **settings)
+
+
+@case()
 def retry_that_finds_a_lower_level_has_an_unknown_outcome(t: Context) -> None:
     """The cluster was restored from an older backup while the reply to the first attempt was lost."""
     t.create()

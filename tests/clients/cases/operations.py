@@ -28,9 +28,12 @@ def ensure_and_set(t):
     client.do("ensure", **first)
     assert attributes() == (5, 90_000)
     client.do("set", queue=t.queue, max_failures=10, lease_ms=60_000)
-    client.do("ensure", **first)
     assert attributes() == (10, 60_000)
     assert client.error("create", **first)["status"] == "QueueExists"
+    t.cluster.call("QUEUE_SET", queue=t.queue, attributes={"rate": 7})
+    client.do("ensure", **first)
+    assert attributes() == (5, 90_000)
+    assert t.cluster.call("QUEUE_SHOW", queue=t.queue)["queue_infos"][0]["attributes"]["rate"] == 7
 
 
 @case()

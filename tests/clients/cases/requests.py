@@ -43,7 +43,7 @@ WITH_OPTIONS = {"body": b"full", **OPTIONS, "keys": ["key"], "delay": 60_000, "a
 
 REQUESTS = {
     "create": ("QUEUE_CREATE", {"queue": "Q", "attributes": SETTINGS}),
-    "ensure": ("QUEUE_CREATE", {"queue": "Q", "attributes": SETTINGS, "ensure": True, "reserve": True}),
+    "ensure": ("QUEUE_CREATE", {"queue": "Q", "attributes": SETTINGS, "ensure": True, "update": True, "reserve": True}),
     "set": ("QUEUE_SET", {"queue": "Q", "attributes": SETTINGS}),
     "stats": ("STATS", {"queue": "Q"}),
     "send": send({"body": b"a"}),

@@ -97,6 +97,13 @@ def test_bindings_of_other_connections_route_messages(connect):
     assert receive(connect(), exact, 1) == ["a.b"]
 
 
+def test_a_declaration_keeps_what_an_operator_has_set(connect, client, prefix):
+    stored = client.queue(f"{prefix}/tuned")
+    stored.create(max_failures=7)
+    connect().default_channel.queue_declare("tuned")
+    assert client.ops.queue_show(queue=stored.name).queue_infos[0].attributes["max_failures"] == 7
+
+
 def test_a_message_expires_unless_it_is_a_task(connect, client, prefix):
     producer = connect().Producer()
     for headers in {"task": "note", "id": "1"}, {}:

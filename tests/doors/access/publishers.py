@@ -7,12 +7,15 @@ from servers import WORK, api, grant, holdfast, new_user, root
 
 
 class Ensure(unittest.TestCase):
-    def test_send_or_receive_is_enough_for_an_existing_queue(self):
+    def test_send_or_receive_is_enough_while_nothing_differs(self):
         token = new_user("starter")["secret"]
         root("QUEUE_CREATE", queue="started", attributes={"max_failures": 10})
 
-        def ensure(queue):
-            return api("QUEUE_CREATE", token, queue=queue, ensure=True, attributes={"max_failures": 5})
+        def ensure(queue, max_failures=10):
+            return api("QUEUE_CREATE", token, queue=queue, ensure=True, attributes={"max_failures": max_failures})
+
+        def max_failures():
+            return root("QUEUE_SHOW", queue="started")["queue_infos"][0]["attributes"]["max_failures"]
 
         self.assertEqual(ensure("started")[0], "AccessDenied")
         self.assertEqual(str(ensure("started")), str(ensure("starting")).replace("starting", "started"))
@@ -20,8 +23,10 @@ class Ensure(unittest.TestCase):
             grant("starter", "start*", right)
             self.assertEqual(ensure("started"), ("OK", {"existed": True}))
             self.assertEqual(ensure("starting")[0], "AccessDenied")
-        self.assertEqual(root("QUEUE_SHOW", queue="started")["queue_infos"][0]["attributes"]["max_failures"], 10)
+            status, refusal = ensure("started", 5)
+            self.assertEqual((status, refusal["element"], max_failures()), ("AccessDenied", "max_failures", 10))
         grant("starter", "start*", "manage")
+        self.assertEqual((ensure("started", 5), max_failures()), (("OK", {"existed": True}), 5))
         self.assertEqual(ensure("starting"), ("OK", {}))
 
 

@@ -1,6 +1,7 @@
 /* api.c: see api.h. */
 #include "broker/gateway/doors/api/api.h"
 
+#include "proto/ensure_compare.h"
 #include "proto/client/embed.h"
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/api/batch.h"
@@ -243,6 +244,60 @@ static void on_reply(void *ctx, const struct op_reply *reply)
     }
 }
 
+/* ---- ensure ----
+ *
+ * The caller has named its attributes, so they are set. At level 10 they can only be compared. */
+
+static void on_ensured_queue_shown(void *ctx, const struct op_reply *reply)
+{
+    struct api_call *c = ctx;
+    const struct op_queue_list_reply *list = &reply->queue_list;
+    const struct slice name = ensure_first_difference(
+        c->request.queue_create.attributes,
+        list->count > 0 ? list->queues->attributes : (struct slice){0});
+    char message[256];
+
+    if (name.data == NULL) {
+        on_reply(
+            c, &(struct op_reply){.op = OP_QUEUE_CREATE, .queue_create.existed = true});
+        return;
+    }
+    (void)snprintf(message, sizeof message, ENSURE_DIFFERS_FORMAT, (int)name.len,
+                   (const char *)name.data);
+    on_error(c, &(struct op_error){.status = HF_E_QUEUE_EXISTS,
+                                   .element = name,
+                                   .message = slice_text(message)});
+}
+
+static void on_ensured_without_update(void *ctx, const struct op_reply *reply)
+{
+    struct api_call *c = ctx;
+    const struct op_queue_create *op = &c->request.queue_create;
+
+    if (reply->queue_create.existed && op->attributes.len > 0) {
+        call_send(
+            &c->call,
+            &(struct op_request){.op = OP_QUEUE_SHOW, .queue_show.queue = op->queue},
+            on_ensured_queue_shown);
+    } else {
+        on_reply(c, reply);
+    }
+}
+
+static void on_ensured(void *ctx, const struct op_reply *reply)
+{
+    struct api_call *c = ctx;
+
+    if (reply != NULL) {
+        on_reply(c, reply);
+    } else {
+        c->request.queue_create.update = false;
+        call_send(&c->call, &c->request, on_ensured_without_update);
+    }
+}
+
+/* ---- from a path to a call ---- */
+
 /* "/v1/queue-create" is QUEUE_CREATE. 0: there is no such operation. */
 static enum op_code operation_of(const char *path)
 {
@@ -316,7 +371,12 @@ static void run_request(struct hf_client *cluster, struct http_request *http,
         c->call.cluster = cluster;
         c->route = route;
         c->request = request;
-        call_send(&c->call, &c->request, on_reply);
+        if (op == OP_QUEUE_CREATE && request.queue_create.ensure) {
+            c->request.queue_create.update = request.queue_create.attributes.len > 0;
+            call_expect(&c->call, &c->request, HF_E_UNSUPPORTED, on_ensured);
+        } else {
+            call_send(&c->call, &c->request, on_reply);
+        }
     }
 }
 

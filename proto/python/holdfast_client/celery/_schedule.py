@@ -17,8 +17,10 @@ from kombu import Producer
 from kombu.exceptions import KombuError
 from kombu.utils import json
 
+from .._calls import create_if_missing
 from .._error import HoldfastError
 from .._outgoing import Outgoing
+from .._plan import blocking
 from ._envelope import RECURRING, Envelope
 from ._names import escape, shorten
 from ._transport import TASK_QUEUE, Channel, Transport
@@ -163,7 +165,7 @@ def _synchronize(app: Any, recorder: Recorder, dry_run: bool) -> None:
     for rule in rules:
         if not dry_run:
             queue = recorder.holdfast.queue(rule.queue)
-            queue.ensure(**TASK_QUEUE)
+            blocking(create_if_missing)(queue, TASK_QUEUE)
             queue.recur(rule.message, key=rule.key, catch_up="one", **rule.times)
         times = ", ".join(f"{name} {value}" for name, value in rule.times.items())
         click.echo(f"{'would set' if dry_run else 'set'} {rule.key} in {rule.queue}: {times}")

@@ -21,6 +21,7 @@ from kombu.exceptions import ChannelError
 from kombu.transport import virtual
 from kombu.utils import json
 
+from .._calls import create_if_missing
 from .._core.call import Request
 from .._error import HoldfastError
 from .._message import BaseMessage, _settle
@@ -137,7 +138,7 @@ class Channel(virtual.Channel):
             raise ChannelError(f"NOT_FOUND - {error}", (50, 10), "Channel.queue_declare", "404") from error
 
     def _create(self, queue: str, declaration: Declaration) -> None:
-        self._queue(queue).ensure(**declaration.attributes)
+        blocking(create_if_missing)(self._queue(queue), declaration.attributes)
 
     def describe(self, queue: str, options: dict[str, Any]) -> Declaration:
         arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))

@@ -27,10 +27,12 @@ from django.utils.module_loading import import_string
 
 from .. import records
 from .._caller_pool import on_test_thread
+from .._calls import create_if_missing
 from .._core.call import Request
 from .._error import HoldfastError
 from .._message import Message
 from .._outgoing import Outgoing
+from .._plan import blocking
 from .._results import LARGEST_LIMITS, ResultStore, found
 from .._room import NO_ROOM, OUTAGE
 from .._spec import Field, Op
@@ -160,7 +162,7 @@ class Backend(BaseTaskBackend):
     def ensure_queue(self, name: str) -> Queue:
         queue, limit = self.client.queue(self._full_name(name)), self._max_failures()
         attributes: QueueAttributes = {**LARGEST_LIMITS, "max_failures": limit}
-        if queue.ensure(**attributes):
+        if blocking(create_if_missing)(queue, attributes):
             self.apply_retries(queue)
         return queue
 

@@ -170,13 +170,37 @@ public final class Holdfast implements AutoCloseable {
         }
 
         /**
-         * Creates the queue if it is missing, and otherwise changes nothing, whatever its attributes. If the queue
-         * exists, the permission to send or receive is enough.
+         * Creates the queue if it is missing. Otherwise it sets the given attributes, or throws an error that names
+         * the attribute. While nothing differs, the permission to send or receive is enough.
          */
         public void ensure(QueueOptions options) {
             // Workers call this when they start, which they must be able to do in a full cluster.
             var request = new Wire.QueueCreateRequest().queue(name).attributes(options.values);
-            ops.queueCreate(request.ensure(true).reserve(true));
+            try {
+                ops.queueCreate(request.ensure(true).update(true).reserve(true));
+            } catch (HoldfastException.Unsupported e) {
+                // The cluster is at level 10, so the attributes can only be compared.
+                request = new Wire.QueueCreateRequest().queue(name).attributes(options.values);
+                if (ops.queueCreate(request.ensure(true).reserve(true)).existed() && !options.values.isEmpty()) {
+                    compare(options);
+                }
+            }
+        }
+
+        /** Throws QueueExists unless the queue has these attributes. */
+        private void compare(QueueOptions options) {
+            var shown = ops.queueShow(new Wire.QueueShowRequest().queue(name)).queueInfos().get(0).attributes();
+            options.values.forEach((attribute, value) -> {
+                // The request has rounded durations up.
+                Object wanted = value instanceof Duration time ? Time.millis(time.plusNanos(999_999)) : value;
+                if (wanted == null || !wanted.equals(shown.get(attribute))) {
+                    HoldfastException differs = Errors.of(Status.QUEUE_EXISTS, "the queue exists with another "
+                            + attribute + ", which ensure can change only at cluster level 11: "
+                            + "use queue set to change it");
+                    differs.detail().element(attribute);
+                    throw differs;
+                }
+            });
         }
 
         /** Changes attributes of the queue. */

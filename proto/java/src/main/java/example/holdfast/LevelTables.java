@@ -5,11 +5,11 @@ import example.holdfast.Levels.Rule;
 
 /** The cluster levels that operations, fields and queue attributes need. */
 final class LevelTables {
-    static final int NEEDED = 10;
+    static final int NEEDED = 11;
 
     static final Rule[][] TABLES = {
         {new Rule(7, "CONNECTION_LIST", 3, 3, 0), new Rule(8, "CONNECTION_CLOSE", 3, 3, 0),
-            new Rule(10, "QUEUE_CREATE", 1, 10, 2), new Rule(11, "QUEUE_SET", 1, 10, 3),
+            new Rule(10, "QUEUE_CREATE", 1, 11, 2), new Rule(11, "QUEUE_SET", 1, 10, 3),
             new Rule(13, "QUEUE_LIST", 1, 4, 4), new Rule(15, "QUEUE_PURGE", 1, 7, 5),
             new Rule(17, "QUEUE_HISTORY", 3, 3, 0), new Rule(18, "QUEUE_SEARCH", 3, 3, 0),
             new Rule(19, "QUEUE_CONTENTS", 3, 3, 0), new Rule(21, "SEND", 1, 7, 7),
@@ -52,7 +52,8 @@ final class LevelTables {
             new Rule(0, "group_rate", 4, 4, 0), new Rule(0, "temporary", 4, 4, 0),
             new Rule(0, "keep_finished", 7, 7, 0), new Rule(0, "max_crashes", 10, 10, 0)},
         {new Rule(4, "attributes", 1, 10, 1), new Rule(230, "labels", 2, 2, 0), new Rule(557, "ensure", 5, 5, 0),
-            new Rule(674, "reserve", 7, 7, 0), new Rule(952, "from_first", 9, 9, 0)},
+            new Rule(674, "reserve", 7, 7, 0), new Rule(952, "from_first", 9, 9, 0),
+            new Rule(567, "update", 11, 11, 0)},
         {new Rule(4, "attributes", 1, 10, 1), new Rule(230, "labels", 2, 2, 0),
             new Rule(251, "if_labels", 5, 5, 0)},
         {new Rule(27, "id", 4, 4, 0)},

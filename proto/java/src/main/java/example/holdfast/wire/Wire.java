@@ -1664,7 +1664,10 @@ public final class Wire {
         public QueueCreateRequest labels(Map<String, Object> value) { labels = value; return this; }
 
         Boolean ensure;
-        /** Succeed without a change if the queue exists, whatever its attributes. send or receive is then enough. */
+        /**
+         * Also succeed if the queue exists with other attributes. The clients' ensure and the HTTP API then set
+         * those that you name. While nothing changes, send or receive is enough.
+         */
         public boolean ensure() { return ensure == null ? false : ensure; }
         public QueueCreateRequest ensure(boolean value) { ensure = value; return this; }
 
@@ -1682,6 +1685,15 @@ public final class Wire {
         public boolean fromFirst() { return fromFirst == null ? false : fromFirst; }
         public QueueCreateRequest fromFirst(boolean value) { fromFirst = value; return this; }
 
+        Boolean update;
+        /**
+         * With ensure: if the queue exists, set the given attributes, except those that a policy overrides.
+         * Without it, they are only for a new queue. A change that could delete what the queue holds fails with
+         * QueueExists.
+         */
+        public boolean update() { return update == null ? false : update; }
+        public QueueCreateRequest update(boolean value) { update = value; return this; }
+
         @Override public int operation() { return 10; }
         @Override public QueueCreateReply newReply() { return new QueueCreateReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1690,13 +1702,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, labels, ensure, reserve, fromFirst});
+            out.begin(new Object[] {queue, attributes, labels, ensure, reserve, fromFirst, update});
             out.text(1, queue);
             out.values(4, attributes);
             out.values(230, labels);
             out.bool(557, ensure);
             out.bool(674, reserve);
             out.bool(952, fromFirst);
+            out.bool(567, update);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1707,6 +1720,7 @@ public final class Wire {
                 case 557 -> ensure = in.bool();
                 case 674 -> reserve = in.bool();
                 case 952 -> fromFirst = in.bool();
+                case 567 -> update = in.bool();
                 default -> in.skip();
             }
         }
