@@ -511,6 +511,10 @@ if [ "$level" -ge 2 ]; then
         hf receive resent:mail --ack
         hf group resend resent mail --key k
     fi
+    if [ "$level" -ge 11 ]; then
+        # An ensure that has changed an attribute.
+        for limit in 3 5; do hf queue ensure ensured max_failures=$limit; done
+    fi
     if [ "$level" -ge 9 ]; then
         # A topic that remembers the dedup id of a publish.
         hf topic set later --dedup-window 30d
