@@ -1,4 +1,4 @@
-# Generated from the chart by deploy/kubernetes/generate (1029015383). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (1430049993). See README.md.
 ---
 # Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
