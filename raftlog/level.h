@@ -154,6 +154,7 @@
  *      errors are grouped by all lines of their exception, and selected outside their trace (lease/failed.h)
  *      a topic's history keeps the rank 0 (routing/topic_history.h)
  *      a QUEUE_CREATE with `update` (ensure.h)
+ *      a slot records whether its last attempt failed; a postponed job is not retrying (standing.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

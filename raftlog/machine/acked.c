@@ -263,6 +263,7 @@ static void come_back(struct machine *m, struct queue *q, uint64_t id, struct sl
     slot->since_ms = 0;
     slot->deliveries = 0;
     slot->failures = 0;
+    standing_start_anew(slot);
     suspect_clear(slot);
     counter_renew(m, &slot->epoch);
     counter_renew(m, &slot->version);

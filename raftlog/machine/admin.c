@@ -488,6 +488,7 @@ uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id,
     }
     slot->deliveries = 0;
     slot->failures = 0;
+    standing_start_anew(slot);
     suspect_clear(slot);
     standing_forget_lapse(slot);
     place_put(m, q, id, slot, place);

@@ -21,6 +21,11 @@
 
 /* ---- slots ---- */
 
+#define FORM_MASK        15U
+#define FORM_CAUSE_SHIFT 4U
+#define FORM_CAUSE_MASK  3U
+#define FORM_UNUSED      0xc0U
+
 #define MARK_SUSPICION 3u
 #define MARK_EXCUSED   4u
 #define MARK_CHARGED   8u
@@ -82,6 +87,7 @@ size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
 {
     size_t len = encode_form(slot, at);
 
+    at[0] |= (uint8_t)(slot->cause << FORM_CAUSE_SHIFT);
     if (slot->crashes != 0) {
         at[1] |= MARK_CRASHES;
         at[len++] = slot->crashes;
@@ -99,10 +105,13 @@ int slot_decode(struct slice value, struct slot *slot)
     const uint8_t *at = value.data;
     uint32_t consumer_end;
     uint32_t error_end;
+    uint8_t form;
 
-    if (value.len < 20) {
+    if (value.len < 20 || (at[0] & FORM_UNUSED) != 0) {
         return HF_E_CORRUPT;
     }
+    form = at[0] & FORM_MASK;
+    slot->cause = (at[0] >> FORM_CAUSE_SHIFT) & FORM_CAUSE_MASK;
     slot->side_bytes = 0;
     if ((at[1] & MARK_CHARGED) != 0) {
         value.len -= 2;
@@ -123,7 +132,7 @@ int slot_decode(struct slice value, struct slot *slot)
     slot->consumer_len = 0;
     slot->error_len = 0;
     slot->redriven_ms = 0;
-    if (at[0] == 1) {
+    if (form == 1) {
         slot->first_received_ms = 0;
         slot->since_ms = 0;
         slot->expires_ms = 0;
@@ -134,7 +143,7 @@ int slot_decode(struct slice value, struct slot *slot)
         slot->arrival = 0;
         return value.len == 20 ? HF_OK : HF_E_CORRUPT;
     }
-    if (at[0] < 2 || at[0] > 4 || value.len < 63) {
+    if (form < 2 || form > 4 || value.len < 63) {
         return HF_E_CORRUPT;
     }
     slot->first_received_ms = bytes_get_i64(at + 20);
@@ -156,12 +165,12 @@ int slot_decode(struct slice value, struct slot *slot)
     slot->error_len = bytes_get_u16(at + consumer_end);
     error_end = consumer_end + 2 + slot->error_len;
     if (slot->error_len > LIMIT_ERROR ||
-        value.len != error_end + 8u * (at[0] - 2u)) {
+        value.len != error_end + 8u * (form - 2u)) {
         return HF_E_CORRUPT;
     }
     memcpy(slot->error, at + consumer_end + 2, slot->error_len);
-    slot->arrival = at[0] >= 3 ? bytes_get_u64(at + error_end) : 0;
-    slot->redriven_ms = at[0] == 4 ? bytes_get_i64(at + error_end + 8) : 0;
+    slot->arrival = form >= 3 ? bytes_get_u64(at + error_end) : 0;
+    slot->redriven_ms = form == 4 ? bytes_get_i64(at + error_end + 8) : 0;
     return HF_OK;
 }
 

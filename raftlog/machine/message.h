@@ -31,6 +31,7 @@
  * Slot: the value of an index entry.
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
+ *        from level 11 on, the form is in bits 0 to 3, and bits 4 and 5 are its slot_cause
  *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h);
  *        from level 7 on: bit 3, the slot ends with its side bytes; bits 4 and 5 its part_state;
  *        from level 10 on: bit 6, it runs alone; bit 7, it has crashes (lease/suspect.h)
@@ -73,12 +74,19 @@ enum message_field {
 /* How the bundle of a message counts it: bundle/part.h. */
 enum part_state { PART_NONE, PART_PENDING, PART_PARKED, PART_DEAD_LETTER };
 
+/* Why a message is in its place. Only standing.h reads and sets this. */
+enum slot_cause {
+    CAUSE_UNRECORDED, /* No attempt has ended since its counts began, or none at level 11. */
+    CAUSE_FAILURE,
+    CAUSE_NO_FAILURE
+};
+
 #define SLOT_CUT   1u /* the payload is in parts */
 #define SLOT_GROUPED 128u /* it has a group: see group.h */
 #define SLOT_TAGGED 256u /* it has a tag and stands in the tag index while READY */
 #define SLOT_COPY  1024u /* the payload is that of an original: see message_put_copy */
 #define SLOT_MOVED 2u /* a `moved` record tells where it is */
-#define SLOT_RETRY 4u /* SCHEDULED because it waits for a retry */
+#define SLOT_RETRY 4u /* SCHEDULED at the end of an attempt: standing.h */
 #define SLOT_LAPSED                                                                    \
     8u /* READY because its lease ended by itself: the holder may still extend */
 #define SLOT_OWN_RETRY 16u /* it brought its own retry policy */
@@ -113,6 +121,7 @@ struct slot {
     bool excused;
     bool alone;
     uint8_t crashes;
+    uint8_t cause; /* enum slot_cause */
     uint8_t part; /* enum part_state */
     uint16_t side_bytes; /* The charge for its fields and its dead-letter moves: charge.h. */
     uint32_t priority;

@@ -9,6 +9,11 @@ static const struct standing_rules table[STANDINGS] = {
     [STANDING_RUNNING] = {.holds_dedup_id = true,
                           .shown = JOB_RUNNING,
                           .part = PART_PENDING},
+    [STANDING_POSTPONED] = {.blocks_group = true,
+                            .holds_dedup_id = true,
+                            .is_replaceable = true,
+                            .shown = JOB_WAITING,
+                            .part = PART_PENDING},
     [STANDING_RETRYING] = {.blocks_group = true,
                            .holds_dedup_id = true,
                            .is_replaceable = true,
@@ -27,20 +32,38 @@ static const struct standing_rules table[STANDINGS] = {
                        .part = PART_PARKED},
 };
 
+static bool has_just_failed(uint32_t level, enum message_state state,
+                            const struct slot *slot)
+{
+    if (level < LEVEL_STANDINGS) {
+        return state == MESSAGE_SCHEDULED || slot->failures > 0;
+    }
+    if (slot->cause != CAUSE_UNRECORDED) {
+        return slot->cause == CAUSE_FAILURE;
+    }
+    /* The attempt ended below that level. In doubt the job is healthy, so that no command for
+     * failed jobs deletes it. */
+    return standing_has_lapsed(slot) ||
+           (slot->failures > 0 && slot->failures >= slot->deliveries);
+}
+
 enum standing standing_of(uint32_t level, enum message_state state,
                           const struct slot *slot)
 {
-    (void)level;
     switch (state) {
     case MESSAGE_LEASED:
         return STANDING_RUNNING;
     case MESSAGE_PARKED:
         return STANDING_DEAD;
     case MESSAGE_SCHEDULED:
-        return standing_is_between_attempts(slot) ? STANDING_RETRYING
-                                                  : STANDING_WAITING;
+        if (!standing_is_between_attempts(slot)) {
+            return STANDING_WAITING;
+        }
+        return has_just_failed(level, state, slot) ? STANDING_RETRYING
+                                                   : STANDING_POSTPONED;
     default:
-        return slot->failures > 0 ? STANDING_RETRY_DUE : STANDING_WAITING;
+        return has_just_failed(level, state, slot) ? STANDING_RETRY_DUE
+                                                   : STANDING_WAITING;
     }
 }
 
@@ -54,7 +77,7 @@ struct standing_rules standing_rules(uint32_t level, enum message_state state,
         rules.counts_as_retrying = false;
     }
     /* A delayed replacement has the failures of the message that it replaced. */
-    if (standing == STANDING_WAITING && slot->failures > 0) {
+    if (level < LEVEL_STANDINGS && standing == STANDING_WAITING && slot->failures > 0) {
         rules.shown = JOB_RETRYING;
     }
     return rules;

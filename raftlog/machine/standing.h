@@ -5,17 +5,21 @@
  * from the place and the slot, and one table has the rules for each. docs/semantics.md prints the
  * same table.
  *
- * Only this module reads or changes SLOT_RETRY and SLOT_LAPSED. */
+ * Only this module reads or changes SLOT_RETRY, SLOT_LAPSED and the cause of a slot. */
 #ifndef HF_RAFTLOG_STANDING_H
 #define HF_RAFTLOG_STANDING_H
 
 #include "raftlog/machine/message.h"
 
+/* From this level on, a slot records its cause. standing.c has the older rules too. */
+#define LEVEL_STANDINGS 11U
+
 enum standing {
     STANDING_WAITING,   /* It is ready, or its sender has delayed it. */
     STANDING_RUNNING,   /* It is leased. */
-    STANDING_RETRYING,  /* It is scheduled for a retry. */
-    STANDING_RETRY_DUE, /* It has failed, and is ready again. */
+    STANDING_POSTPONED, /* A consumer has released it with a delay. */
+    STANDING_RETRYING,  /* Its last attempt has failed, and it is scheduled. */
+    STANDING_RETRY_DUE, /* Its last attempt has failed, and it is ready again. */
     STANDING_DEAD,      /* It is parked. */
     STANDINGS
 };
@@ -59,6 +63,18 @@ static inline bool standing_has_lapsed(const struct slot *slot)
 }
 
 /* The events that change a standing. Call them while the message is in no place. */
+
+static inline void standing_set_cause(uint32_t level, struct slot *slot,
+                                      enum slot_cause cause)
+{
+    slot->cause = (uint8_t)(level >= LEVEL_STANDINGS ? cause : CAUSE_UNRECORDED);
+}
+
+/* Call this when its failures are reset. */
+static inline void standing_start_anew(struct slot *slot)
+{
+    slot->cause = CAUSE_UNRECORDED;
+}
 
 static inline void standing_begin_wait(struct slot *slot)
 {

@@ -298,6 +298,7 @@ static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms
     slot->expires_ms = 0;
     slot->deliveries = 0;
     slot->failures = 0;
+    standing_start_anew(slot);
     suspect_clear(slot);
     slot->arrival = m->next_id++;
 }

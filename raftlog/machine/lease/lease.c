@@ -237,6 +237,10 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
                       enum lease_end end, struct slice reason)
 {
     q->stalled |= end == LEASE_LAPSED || end == LEASE_RECLAIMED;
+    if (end != LEASE_UNDELIVERED && end != LEASE_RECLAIMED) {
+        standing_set_cause(m->level, slot,
+                           end == LEASE_RELEASED ? CAUSE_NO_FAILURE : CAUSE_FAILURE);
+    }
     switch (end) {
     case LEASE_FAILED:
         counter_add(m, &slot->failures);

@@ -6,7 +6,8 @@
  *   `retrying`   key: queue u32, due i64, id u64; value: u64 floor id of the queue at that time
  *
  * A purge of the whole queue raises the floor, and the sweep removes the records of older floors.
- * A retry that was scheduled below level 5 has no record, and is not counted.
+ * A retry that was scheduled below level 5 has no record, and is not counted. A message that was
+ * postponed below level 11 has one until it is due, so readers check the standing of what they find.
  *
  * I27: each record of the current floor belongs to a message that waits for a retry, and the
  *      queue counts exactly these. */

@@ -1,0 +1,83 @@
+/* test_standing.c: the rules for each state of a job. Most cases also run at level 10, and show
+ * what that level decides instead. */
+#include "tests/unit/raftlog/group_rig.h"
+
+#define HOUR_MS 3600000LL
+
+static bool is_old(const struct rig *r)
+{
+    return r->levels.first == 10;
+}
+
+static void settle_next(struct rig *r, enum settle_kind kind, int64_t delay_ms)
+{
+    struct op_receive_reply *got;
+
+    r->now_ms += 10;
+    assert_int_equal(strlen(take(r, 1, &got)), 1);
+    settle(r, kind, got->messages, delay_ms);
+    r->now_ms += 10;
+}
+
+static void pass(struct rig *r, int64_t span_ms)
+{
+    r->now_ms += span_ms;
+    (void)rig_fire_due(r);
+    rig_verify(r);
+}
+
+static uint64_t change_retries(struct rig *r, enum retrying_action kind)
+{
+    const struct op_request request = {
+        .op = OP_RETRYING_CHANGE,
+        .retrying_change = {.queue = slice_text("q"), .kind = kind, .all = true}};
+    const struct op_reply *reply = rig_apply(r, &request);
+
+    assert_int_equal(reply->error.status, HF_OK);
+    rig_verify(r);
+    return reply->failed.count;
+}
+
+static void a_postponed_job_is_not_retrying(void **state)
+{
+    struct rig *r = *state;
+
+    put(r, NULL, "p");
+    settle_next(r, SETTLE_FAIL, 0);
+    settle_next(r, SETTLE_RELEASE, HOUR_MS);
+    put(r, NULL, "f");
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    assert_int_equal(rig_stats(r, "q")->retrying, is_old(r) ? 2 : 1);
+    assert_int_equal(change_retries(r, RETRYING_DELETE), is_old(r) ? 2 : 1);
+    pass(r, HOUR_MS);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "" : "p");
+}
+
+static void a_job_from_level_10_is_retrying_only_if_that_is_certain(void **state)
+{
+    struct rig *r = *state;
+
+    put(r, NULL, "p");
+    settle_next(r, SETTLE_FAIL, 0);
+    settle_next(r, SETTLE_RELEASE, HOUR_MS);
+    put(r, NULL, "f");
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    rig_cross(r, 11);
+    assert_int_equal(change_retries(r, RETRYING_DELETE), 1);
+    pass(r, HOUR_MS);
+    assert_string_equal(take(r, 9, NULL), "p");
+    assert_int_equal(rig_stats(r, "q")->retrying, 0);
+}
+
+int main(void)
+{
+#define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup_q, rig_teardown_sound)
+    const struct CMUnitTest tests[] = {
+        TEST(a_postponed_job_is_not_retrying),
+        AT_LEVEL(10, a_postponed_job_is_not_retrying),
+        AT_LEVEL(10, a_job_from_level_10_is_retrying_only_if_that_is_certain),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
