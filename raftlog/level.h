@@ -155,6 +155,7 @@
  *      a topic's history keeps the rank 0 (routing/topic_history.h)
  *      a QUEUE_CREATE with `update` (ensure.h)
  *      a slot records whether its last attempt failed; a postponed job is not retrying (standing.h)
+ *      RETRYING_LIST, and a RETRYING_CHANGE that parks or deletes, include the retries that are due
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -6,7 +6,7 @@
  *
  * The same walk can visit the messages that wait for a retry instead, along their index
  * (retrying.h). They are listed and selected by their errors just as dead letters are. A retry
- * that is due has left that index, so it is searched for among all ready messages, on request.
+ * that is due has left that index, so it is searched for among all ready messages.
  *
  * Cursor: u8 phase, u32 number of the dead-letter queue (0 = none), u64 `began` of the walk, then
  * the key of the next entry. */
@@ -16,6 +16,7 @@
 #include "proto/error_name.h"
 #include "raftlog/machine/lease/failed_filter.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/standing.h"
 
 /* Errors are grouped by their names (error_name.h), and crashes apart from other expired leases. */
 #define LEVEL_ERROR_NAMES 10U
@@ -45,9 +46,12 @@ enum failed_set {
     FAILED_RETRYING_OR_READY /* Also the ready messages that have failed (level 10). */
 };
 
-static inline enum failed_set failed_retrying_set(bool include_ready)
+/* Below level 11, a request had to ask for the retries that are due. */
+static inline enum failed_set failed_retrying_set(const struct machine *m,
+                                                  bool include_ready)
 {
-    return include_ready ? FAILED_RETRYING_OR_READY : FAILED_RETRYING;
+    return include_ready || m->level >= LEVEL_STANDINGS ? FAILED_RETRYING_OR_READY
+                                                        : FAILED_RETRYING;
 }
 
 struct failed_walk {

@@ -105,11 +105,14 @@ static const char *discard(struct machine *m, struct queue *q, struct failed *f)
 static const char *modify(struct machine *m, struct queue *q, const struct failed *f,
                           enum modify_kind kind)
 {
-    const struct op_modify op = {.kind = kind, .has_id = true, .id = {0, f->id}};
+    const struct op_modify op = {.kind = kind,
+                                 .has_id = true,
+                                 .id = {0, f->id},
+                                 .include_returned = f->place.state == MESSAGE_READY};
     struct op_modify_reply reply;
     struct op_error ignored = {0};
 
-    /* The message is scheduled, so only its age can be in the way. */
+    /* The state of the message allows this change, so only its age can be in the way. */
     return modify_do(m, q, &op, (struct slice){0}, &reply, &ignored) == HF_OK
                ? NULL
                : "it has expired";
@@ -117,7 +120,7 @@ static const char *modify(struct machine *m, struct queue *q, const struct faile
 
 static const char *retry_now(struct machine *m, struct queue *q, struct failed *f)
 {
-    return modify(m, q, f, MODIFY_FIRE_NOW);
+    return f->place.state == MESSAGE_READY ? NULL : modify(m, q, f, MODIFY_FIRE_NOW);
 }
 
 static const char *cancel_retry(struct machine *m, struct queue *q, struct failed *f)
@@ -235,13 +238,21 @@ void apply_failed_delete(struct machine *m, const struct apply *a)
                a->reply);
 }
 
+/* A walk that makes retries ready must not meet them again there. */
+static enum failed_set set_of(const struct machine *m,
+                              const struct op_retrying_change *op)
+{
+    return op->kind == RETRYING_RETRY && op->count == 0
+               ? FAILED_RETRYING
+               : failed_retrying_set(m, op->include_ready);
+}
+
 int check_retrying_change(struct machine *m, const struct op_retrying_change *op,
                           struct op_error *error)
 {
     struct failed_walk w;
 
-    return open_walk(m, SELECTION_OF(failed_retrying_set(op->include_ready), op), &w,
-                     error);
+    return open_walk(m, SELECTION_OF(set_of(m, op), op), &w, error);
 }
 
 void apply_retrying_change(struct machine *m, const struct apply *a)
@@ -251,6 +262,5 @@ void apply_retrying_change(struct machine *m, const struct apply *a)
                         : op->kind == RETRYING_PARK ? park
                                                     : cancel_retry;
 
-    change_all(m, SELECTION_OF(failed_retrying_set(op->include_ready), op), change,
-               a->reply);
+    change_all(m, SELECTION_OF(set_of(m, op), op), change, a->reply);
 }

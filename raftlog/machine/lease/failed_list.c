@@ -209,7 +209,7 @@ void machine_retrying_list(struct machine *m, const struct op_retrying_list *op,
                                         .key = op->key,
                                         .group = op->group};
 
-    list(m, &same, failed_retrying_set(op->include_ready), arena, reply);
+    list(m, &same, failed_retrying_set(m, op->include_ready), arena, reply);
 }
 
 struct slice machine_dead_letter_queue(struct machine *m, struct slice name)

@@ -379,7 +379,8 @@ static void walk_retries(struct walk *w, struct queue *q, bool include_ready,
 {
     struct place_ranges ranges = {0};
 
-    failed_ranges(w->reads->m, q, failed_retrying_set(include_ready), cursor, &ranges);
+    failed_ranges(w->reads->m, q, failed_retrying_set(w->reads->m, include_ready),
+                  cursor, &ranges);
     for (const struct place_range *at = ranges.items; at < ranges.items + ranges.count;
          at++) {
         w->visit = at->tree == TREE_RETRYING ? visit_retry : NULL;

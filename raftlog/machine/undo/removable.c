@@ -70,7 +70,7 @@ static void report_retrying(struct machine *m, struct queue *q,
                                           .key = op->key,
                                           .group = op->group};
 
-    report_failed(m, q, FAILED_RETRYING, &same);
+    report_failed(m, q, failed_retrying_set(m, false), &same);
 }
 
 static void report_keyed(struct machine *m, struct queue *q, struct op_modify op)

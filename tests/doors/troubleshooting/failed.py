@@ -137,7 +137,8 @@ class Failed(unittest.TestCase):
         self.assertEqual(row["first_failed_at"], began)
         self.assertEqual(cli("failed", "park", q.name, "--tag", "old"), "1 parked\n")
         self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--tag", "new", "--rate", "100"), "2 retried\n")
-        self.assertEqual([m["tag"] for m in q.call("RETRYING_LIST")["messages"]], ["other"])
+        listed = [(m["tag"], m["state"]) for m in q.call("RETRYING_LIST")["messages"]]
+        self.assertEqual(listed, [("other", 3), ("new", 1), ("new", 1)])  # scheduled, and ready
 
     def test_retries_that_are_due_are_listed_and_parked_on_request(self):
         q = self.q
@@ -189,8 +190,9 @@ class Failed(unittest.TestCase):
         self.assertEqual(cli("failed", "delete", q.name, "--retrying", "--error", "404", "--partial"), "1 deleted\n")
         self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--error", "550 mailbox"), "3 retried\n")
         self.assertEqual([m["failures"] for m in q.call("PEEK")["messages"]], [1, 1, 1])
-        self.assertEqual(cli("failed", "park", q.name, "--all"), "1 parked\n")
+        self.assertEqual(cli("failed", "park", q.name, "--error", "503"), "1 parked\n")
         self.assertEqual((errors(q), q.stats()["scheduled"]), ({"HTTP 503": 1}, 1))
+        self.assertEqual(cli("failed", "park", q.name, "--all"), "3 parked\n")
         self.assertEqual(cli("failed", "retry", q.name, "--error", "503"), "1 retried\n")
 
     def test_a_cancel_by_key_says_what_it_left(self):

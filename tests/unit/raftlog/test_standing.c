@@ -69,6 +69,23 @@ static void a_job_from_level_10_is_retrying_only_if_that_is_certain(void **state
     assert_int_equal(rig_stats(r, "q")->retrying, 0);
 }
 
+static void retries_that_are_due_are_deleted_too(void **state)
+{
+    struct rig *r = *state;
+
+    put(r, NULL, "a");
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    put(r, "g", "b");
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    put(r, NULL, "c");
+    settle_next(r, SETTLE_FAIL, 2 * HOUR_MS);
+    put(r, NULL, "n");
+    settle_next(r, SETTLE_RELEASE, 0);
+    pass(r, HOUR_MS);
+    assert_int_equal(change_retries(r, RETRYING_DELETE), is_old(r) ? 1 : 3);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "abn" : "n");
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -77,6 +94,8 @@ int main(void)
         TEST(a_postponed_job_is_not_retrying),
         AT_LEVEL(10, a_postponed_job_is_not_retrying),
         AT_LEVEL(10, a_job_from_level_10_is_retrying_only_if_that_is_certain),
+        TEST(retries_that_are_due_are_deleted_too),
+        AT_LEVEL(10, retries_that_are_due_are_deleted_too),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
