@@ -315,6 +315,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
         t->grouped.waiting +=
             state == MESSAGE_SCHEDULED && standing_rules(v->m->level, state, &slot).blocks_group;
         t->grouped.parked += state == MESSAGE_PARKED;
+        t->grouped.set_aside += standing_of(v->m->level, state, &slot) == STANDING_SET_ASIDE;
     }
     if (state == MESSAGE_LEASED && slot.since_ms < t->leased_ms) {
         t->leased_ms = slot.since_ms;
@@ -635,6 +636,7 @@ static int see_group(void *ctx, struct slice key, struct slice value)
     t->groups.leased += g.leased;
     t->groups.waiting += g.waiting;
     t->groups.parked += g.parked;
+    t->groups.set_aside += g.set_aside;
     (void)grouped_key(at, q->number, g.number, 0, 0);
     if (count_range(v, TREE_READY, at) != g.ready) {
         return wrong(v, "a group of queue %u counts %u ready messages, which is wrong",
@@ -942,7 +944,7 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
         q->heads != t->heads || t->grouped.ready != t->groups.ready ||
         t->grouped.leased != t->groups.leased ||
         t->grouped.waiting != t->groups.waiting ||
-        t->grouped.parked != t->groups.parked) {
+        t->grouped.parked != t->groups.parked || t->grouped.set_aside != t->groups.set_aside) {
         return wrong(v,
                      "queue %u counts %llu groups, %llu open, %llu messages; it has "
                      "%llu, %llu, %u ready %u leased %u waiting %u parked, in groups %u "

@@ -78,7 +78,8 @@ enum part_state { PART_NONE, PART_PENDING, PART_PARKED, PART_DEAD_LETTER };
 enum slot_cause {
     CAUSE_UNRECORDED, /* No attempt has ended since its counts began, or none at level 11. */
     CAUSE_FAILURE,
-    CAUSE_NO_FAILURE
+    CAUSE_NO_FAILURE,
+    CAUSE_OPERATOR /* Only while it is parked. */
 };
 
 #define SLOT_CUT   1u /* the payload is in parts */

@@ -170,6 +170,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
 
     if (place.state != MESSAGE_PARKED) {
         slot->flags &= (uint16_t)~SLOT_STRANDED;
+        standing_end_set_aside(slot);
     }
     if (slot->part != PART_NONE) {
         part_enters(m, id, slot, place.state);
@@ -652,6 +653,7 @@ void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slo
 
     place_unexpire(m, q, id, slot);
     standing_forget_delivery(slot);
+    standing_end_set_aside(slot);
     slot->position_ms = m->now_ms;
     counter_renew(m, &slot->version); /* its place cannot be derived any more */
     place_put(m, q, id, slot, parked);

@@ -191,7 +191,7 @@ static int64_t push_back(const struct queue *q, const struct once *once, int64_t
 {
     int64_t most = q->config.value[QUEUE_max_push_back];
     int64_t now_due =
-        once->place.state == MESSAGE_READY ? once->slot.position_ms : once->place.due_ms;
+        once->place.state == MESSAGE_SCHEDULED ? once->place.due_ms : once->slot.position_ms;
 
     if (most == 0 || due_ms <= now_due || due_ms <= once->sent_ms + most) {
         return due_ms;

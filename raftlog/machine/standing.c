@@ -26,6 +26,12 @@ static const struct standing_rules table[STANDINGS] = {
                             .selected = SELECTED_AS_DUE_RETRY,
                             .shown = JOB_RETRYING,
                             .part = PART_PENDING},
+    [STANDING_SET_ASIDE] = {.blocks_group = true,
+                            .holds_dedup_id = true,
+                            .is_replaceable = true,
+                            .selected = SELECTED_AS_DEAD,
+                            .shown = JOB_DEAD,
+                            .part = PART_PARKED},
     [STANDING_DEAD] = {.holds_dedup_id = true,
                        .selected = SELECTED_AS_DEAD,
                        .shown = JOB_DEAD,
@@ -54,7 +60,7 @@ enum standing standing_of(uint32_t level, enum message_state state,
     case MESSAGE_LEASED:
         return STANDING_RUNNING;
     case MESSAGE_PARKED:
-        return STANDING_DEAD;
+        return slot->cause == CAUSE_OPERATOR ? STANDING_SET_ASIDE : STANDING_DEAD;
     case MESSAGE_SCHEDULED:
         if (!standing_is_between_attempts(slot)) {
             return STANDING_WAITING;

@@ -20,7 +20,8 @@ enum standing {
     STANDING_POSTPONED, /* A consumer has released it with a delay. */
     STANDING_RETRYING,  /* Its last attempt has failed, and it is scheduled. */
     STANDING_RETRY_DUE, /* Its last attempt has failed, and it is ready again. */
-    STANDING_DEAD,      /* It is parked. */
+    STANDING_SET_ASIDE, /* An operator has parked it while it waited for a retry. */
+    STANDING_DEAD,      /* It is parked for any other reason. */
     STANDINGS
 };
 
@@ -68,6 +69,14 @@ static inline void standing_set_cause(uint32_t level, struct slot *slot,
                                       enum slot_cause cause)
 {
     slot->cause = (uint8_t)(level >= LEVEL_STANDINGS ? cause : CAUSE_UNRECORDED);
+}
+
+/* It has left `parked`, or has expired there. Only a job that has failed can have been set aside. */
+static inline void standing_end_set_aside(struct slot *slot)
+{
+    if (slot->cause == CAUSE_OPERATOR) {
+        slot->cause = CAUSE_FAILURE;
+    }
 }
 
 /* Call this when its failures are reset. */

@@ -226,7 +226,8 @@ static bool explain_closed_group(struct explaining *x, const struct group *g)
     }
     out->reason = EXPLAIN_BEHIND_GROUP;
     if (group_is_blocked(x->q, g)) {
-        describe_other(x, MESSAGE_PARKED, first_of_group(x, MESSAGE_PARKED, false));
+        describe_other(x, MESSAGE_PARKED,
+                       first_of_group(x, MESSAGE_PARKED, g->set_aside > 0));
     } else if (g->waiting > 0 && group_keeps_order(x->q)) {
         describe_other(x, MESSAGE_SCHEDULED,
                        first_of_group(x, MESSAGE_SCHEDULED, true));

@@ -50,7 +50,8 @@ static int64_t retry_position_ms(struct machine *m, const struct queue *q,
     }
     if (parked) {
         return value[QUEUE_retention] != 0 && value[QUEUE_dead_letter] != 0 &&
-                       value[QUEUE_on_group_dead] == GROUP_CONTINUES
+                       value[QUEUE_on_group_dead] == GROUP_CONTINUES &&
+                       !standing_rules(m->level, MESSAGE_PARKED, &f->slot).blocks_group
                    ? m->now_ms
                    : f->slot.position_ms;
     }
@@ -128,11 +129,12 @@ static const char *cancel_retry(struct machine *m, struct queue *q, struct faile
     return modify(m, q, f, MODIFY_CANCEL);
 }
 
-/* As when a worker parks it: it stays in this queue, whether or not that has a dead-letter queue. */
+/* It stays in this queue, whether or not that has a dead-letter queue. */
 static const char *park(struct machine *m, struct queue *q, struct failed *f)
 {
     place_drop(m, q, f->place.state);
     standing_end_wait(&f->slot);
+    standing_set_cause(m->level, &f->slot, CAUSE_OPERATOR);
     counter_renew(m, &f->slot.version);
     place_put(m, q, f->id, &f->slot, (struct place){.state = MESSAGE_PARKED});
     return NULL;

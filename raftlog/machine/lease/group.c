@@ -48,7 +48,7 @@ bool group_decode(const struct queue *q, struct slice value, struct group *out)
 {
     const uint8_t *at = value.data;
 
-    if (value.len != GROUP_RECORD_BYTES || at[0] != 1 ||
+    if ((value.len != GROUP_RECORD_BYTES && value.len != GROUP_RECORD_BYTES_MAX) || at[0] != 1 ||
         bytes_get_u64(at + 32) != q->floor_id) {
         return false;
     }
@@ -67,6 +67,7 @@ bool group_decode(const struct queue *q, struct slice value, struct group *out)
     out->number = bytes_get_u64(at + 24);
     out->head_at = bytes_get_i64(at + 40);
     out->head_id = bytes_get_u64(at + 48);
+    out->set_aside = value.len == GROUP_RECORD_BYTES_MAX ? bytes_get_u32(at + 56) : 0;
     return true;
 }
 
@@ -129,8 +130,8 @@ static void number_it(struct machine *m, struct queue *q, struct group *g)
 
 static void write_record(struct machine *m, const struct queue *q, const struct group *g)
 {
-    uint8_t at[GROUP_RECORD_BYTES] = {1, (uint8_t)(g->open + (g->open && g->in_turn)),
-                                      g->open && g->head_tagged};
+    uint8_t at[GROUP_RECORD_BYTES_MAX] = {1, (uint8_t)(g->open + (g->open && g->in_turn)),
+                                          g->open && g->head_tagged};
 
     at[3] = (g->independent ? MARK_INDEPENDENT : 0) | (g->returning ? MARK_RETURNING : 0) |
             (g->has_run ? MARK_RUN : 0);
@@ -143,14 +144,17 @@ static void write_record(struct machine *m, const struct queue *q, const struct 
     bytes_put_u64(at + 32, q->floor_id);
     bytes_put_i64(at + 40, g->head_at);
     bytes_put_u64(at + 48, g->head_id);
-    store_put(m->store, TREE_GROUP, group_key(g), slice_of(at, sizeof at));
+    bytes_put_u32(at + 56, g->set_aside);
+    store_put(m->store, TREE_GROUP, group_key(g),
+              slice_of(at, g->set_aside != 0 ? sizeof at : GROUP_RECORD_BYTES));
 }
 
 /* ---- open and closed ---- */
 
 bool group_is_blocked(const struct queue *q, const struct group *g)
 {
-    return g->parked > 0 && q->config.value[QUEUE_on_group_dead] != GROUP_CONTINUES;
+    return (g->set_aside > 0 && group_keeps_order(q)) ||
+           (g->parked > 0 && q->config.value[QUEUE_on_group_dead] != GROUP_CONTINUES);
 }
 
 bool group_next_held(struct machine *m, const struct queue *q, const struct group *g,
@@ -465,6 +469,7 @@ bool group_admits(struct machine *m, const struct queue *q, uint64_t id,
     }
     g.waiting -= retry;
     g.parked -= state == MESSAGE_PARKED;
+    g.set_aside -= state == MESSAGE_PARKED && blocks(m, state, slot);
     return !is_waiting(q, &g) && leases_allow(m, q, &g, position_ms, id) &&
            (g.ready == 0 || !group_keeps_order(q) ||
             (find_head(m, q, &g, &head) && precedes(position_ms, id, head.head_at, head.head_id)));
@@ -530,6 +535,7 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
         break;
     default:
         g.parked++;
+        g.set_aside += blocks(m, place.state, slot);
         break;
     }
     settle(m, q, &g);
@@ -584,6 +590,8 @@ void group_leave(struct machine *m, struct queue *q, enum message_state state,
         count = &g.waiting;
         break;
     default:
+        store_expect(m->store, g.set_aside >= x->blocks);
+        g.set_aside -= x->blocks;
         count = &g.parked;
         break;
     }

@@ -23,9 +23,10 @@
  *     4  u32 ready   8  u32 leased   12  u32 waiting for a retry   16  u32 parked
  *    20  u32 priority of its head    24  u64 number    32  u64 floor
  *    40  i64 at, of its head    48  u64 id of its head
+ *    56  u32 how many of the parked ones are set aside (level 11); left out if there is none
  *
  * A group is open, and has a head, when it has a READY message and nothing holds it
- * back: no message of it waits for a retry; fewer leases are out than
+ * back: no message of it blocks it (standing.h); fewer leases are out than
  * max_inflight_per_group; with on_group_dead=block none of it is parked; it does not wait
  * for its rate limit (group_rate.h), or for the rest of a run to return.
  *
@@ -55,6 +56,7 @@
 #define GROUPED_KEY_BYTES 28u
 #define GROUPED_BIT 0x80000000u
 #define GROUP_RECORD_BYTES 56u
+#define GROUP_RECORD_BYTES_MAX 60u
 #define GROUP_KEY_MAX (4u + LIMIT_GROUP)
 #define HELD_KEY_BYTES 28u
 
@@ -71,6 +73,7 @@ struct group {
     bool returning;
     bool has_run;
     uint32_t ready, leased, waiting, parked;
+    uint32_t set_aside; /* These count in `parked` too. */
     uint64_t number;
     uint32_t head_priority;
     int64_t head_at;
@@ -189,7 +192,7 @@ int64_t group_head_position(struct machine *m, const struct queue *q, struct sli
 
 /* Remove what is over its retention. */
 void group_expire(struct machine *m, struct queue *q, uint32_t *budget);
-/* A message of it is given up, and it waits for that. */
+/* It waits for a message of it that is parked. */
 bool group_is_blocked(const struct queue *q, const struct group *g);
 /* By its messages and the attributes of the queue. */
 bool group_should_open(struct machine *m, const struct queue *q, const struct group *g);

@@ -7,6 +7,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/sweep.h"
+#include "raftlog/machine/standing.h"
 
 #include <sys/param.h>
 
@@ -84,7 +85,8 @@ static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot
     struct queue *to = dead_letter_queue(m, q);
     enum dead_reason reason = reason_of(q, slot);
 
-    if (reason == DEAD_NOT || place_is_purged(q, id, slot)) {
+    if (reason == DEAD_NOT || place_is_purged(q, id, slot) ||
+        standing_of(m->level, MESSAGE_PARKED, slot) == STANDING_SET_ASIDE) {
         return;
     }
     if (to != NULL && to != q &&

@@ -86,6 +86,69 @@ static void retries_that_are_due_are_deleted_too(void **state)
     assert_string_equal(take(r, 9, NULL), is_old(r) ? "abn" : "n");
 }
 
+static uint64_t retry_dead_letters(struct rig *r)
+{
+    const struct op_request retry = {
+        .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
+
+    return rig_apply(r, &retry)->failed.count;
+}
+
+/* With these attributes, a dead letter would return to the back of its group. */
+static void a_job_that_is_set_aside_keeps_its_group_waiting(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
+    assert_int_equal(rig_set(r, "q", "retention", 9 * HOUR_MS), HF_OK);
+    put(r, "g", "1");
+    put(r, "g", "2");
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    assert_int_equal(change_retries(r, RETRYING_PARK), 1);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "2" : "");
+    assert_int_equal(retry_dead_letters(r), 1);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "" : "12");
+}
+
+static void its_group_continues_when_it_is_deleted(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request delete = {
+        .op = OP_FAILED_DELETE,
+        .failed_delete = {.queue = slice_text("q"), .all = true}};
+
+    put(r, "g", "1");
+    put(r, "g", "2");
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    assert_int_equal(change_retries(r, RETRYING_PARK), 1);
+    assert_int_equal(rig_apply(r, &delete)->failed.count, 1);
+    assert_string_equal(take(r, 9, NULL), "2");
+}
+
+static bool is_duplicate(struct rig *r, const char *body)
+{
+    return offer(r, "q",
+                 (struct op_send_entry){.body = slice_text(body),
+                                        .dedup_id = slice_text("id")})
+        ->duplicate;
+}
+
+static void a_newer_revision_replaces_one_that_is_set_aside(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set_text(r, "q", "dedup_mode", "replace"), HF_OK);
+    assert_false(is_duplicate(r, "1"));
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    assert_int_equal(change_retries(r, RETRYING_PARK), 1);
+    (void)is_duplicate(r, "2");
+    assert_string_equal(take(r, 9, NULL), "2");
+    assert_int_equal(retry_dead_letters(r), is_old(r) ? 1 : 0);
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -96,6 +159,11 @@ int main(void)
         AT_LEVEL(10, a_job_from_level_10_is_retrying_only_if_that_is_certain),
         TEST(retries_that_are_due_are_deleted_too),
         AT_LEVEL(10, retries_that_are_due_are_deleted_too),
+        TEST(a_job_that_is_set_aside_keeps_its_group_waiting),
+        AT_LEVEL(10, a_job_that_is_set_aside_keeps_its_group_waiting),
+        TEST(its_group_continues_when_it_is_deleted),
+        TEST(a_newer_revision_replaces_one_that_is_set_aside),
+        AT_LEVEL(10, a_newer_revision_replaces_one_that_is_set_aside),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
