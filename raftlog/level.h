@@ -157,6 +157,7 @@
  *      a slot records whether its last attempt failed; a postponed job is not retrying (standing.h)
  *      RETRYING_LIST, and a RETRYING_CHANGE that parks or deletes, include the retries that are due
  *      a job that an operator has parked blocks its ordered group, and can be replaced
+ *      a dead letter frees its dedup id, also if it is parked
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

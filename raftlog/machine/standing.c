@@ -32,8 +32,7 @@ static const struct standing_rules table[STANDINGS] = {
                             .selected = SELECTED_AS_DEAD,
                             .shown = JOB_DEAD,
                             .part = PART_PARKED},
-    [STANDING_DEAD] = {.holds_dedup_id = true,
-                       .selected = SELECTED_AS_DEAD,
+    [STANDING_DEAD] = {.selected = SELECTED_AS_DEAD,
                        .shown = JOB_DEAD,
                        .part = PART_PARKED},
 };
@@ -81,6 +80,9 @@ struct standing_rules standing_rules(uint32_t level, enum message_state state,
 
     if (level < 5) {
         rules.counts_as_retrying = false;
+    }
+    if (level < LEVEL_STANDINGS) {
+        rules.holds_dedup_id = true;
     }
     /* A delayed replacement has the failures of the message that it replaced. */
     if (level < LEVEL_STANDINGS && standing == STANDING_WAITING && slot->failures > 0) {

@@ -339,9 +339,9 @@ static void until_done_is_freed_by_every_way_out(void **state)
     (void)send_once(r, "a", "x");
     (void)rig_settle(r, "q", SETTLE_REJECT, take(r)->receipt, -1);
     assert_false(send_once(r, "a", "x")->duplicate);
-    /* A parked message has not. */
+    /* A parked one frees its id too. */
     (void)rig_settle(r, "q", SETTLE_PARK, take(r)->receipt, -1);
-    assert_true(send_once(r, "a", "x")->duplicate);
+    assert_false(send_once(r, "a", "x")->duplicate);
 }
 
 /* The queue of the same name that is made again remembers nothing, and nothing of the

@@ -149,6 +149,29 @@ static void a_newer_revision_replaces_one_that_is_set_aside(void **state)
     assert_int_equal(retry_dead_letters(r), is_old(r) ? 1 : 0);
 }
 
+static void a_dead_job_frees_its_dedup_id(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set_text(r, "q", "dedup_mode", "until_done"), HF_OK);
+    assert_false(is_duplicate(r, "1"));
+    settle_next(r, SETTLE_REJECT, -1);
+    assert_int_equal(is_duplicate(r, "2"), is_old(r));
+    assert_int_equal(retry_dead_letters(r), is_old(r) ? 1 : 0);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "1" : "2");
+}
+
+static void a_job_that_is_set_aside_keeps_it(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set_text(r, "q", "dedup_mode", "until_done"), HF_OK);
+    assert_false(is_duplicate(r, "1"));
+    settle_next(r, SETTLE_FAIL, HOUR_MS);
+    assert_int_equal(change_retries(r, RETRYING_PARK), 1);
+    assert_true(is_duplicate(r, "2"));
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -164,6 +187,9 @@ int main(void)
         TEST(its_group_continues_when_it_is_deleted),
         TEST(a_newer_revision_replaces_one_that_is_set_aside),
         AT_LEVEL(10, a_newer_revision_replaces_one_that_is_set_aside),
+        TEST(a_dead_job_frees_its_dedup_id),
+        AT_LEVEL(10, a_dead_job_frees_its_dedup_id),
+        TEST(a_job_that_is_set_aside_keeps_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
