@@ -158,6 +158,7 @@
  *      RETRYING_LIST, and a RETRYING_CHANGE that parks or deletes, include the retries that are due
  *      a job that an operator has parked blocks its ordered group, and can be replaced
  *      a dead letter frees its dedup id, also if it is parked
+ *      a cancel with `include_ready` covers every ready message
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

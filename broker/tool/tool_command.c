@@ -435,7 +435,7 @@ static const struct tool_flag schedule_cancel_flags[] = {
     KEY_FLAG,
     TOPIC_FLAG,
     {"include-ready", NULL, false,
-     "also cancel parked messages, and ready messages that were never delivered"},
+     "also cancel parked and ready messages"},
     {"revoke", NULL, false,
      "also cancel leased messages, whose receipts become invalid, and those that are ready "
      "again after a delivery"},

@@ -10,6 +10,7 @@
  *   LEASED            revoke             InFlight               InFlight
  *
  * * or revoke, from level 7 on: a cancel of a running job also covers one between two attempts.
+ *   From level 11 on, include_ready is enough too.
  *
  * Take leases a message to the caller, from every place but LEASED; one of a group only if
  * it is the group's next (level 4).
@@ -130,7 +131,8 @@ static int may_cancel(struct change *c, const struct lookup *found,
                       STEP(LOOKUP_LEASES));
     }
     if (state == MESSAGE_READY && found->slot.first_received_ms != 0) {
-        if (c->op->include_returned || (c->op->revoke && c->m->level >= 7)) {
+        if (c->op->include_returned || (c->op->revoke && c->m->level >= 7) ||
+            (c->op->include_ready && c->m->level >= LEVEL_STANDINGS)) {
             return HF_OK;
         }
         c->reason = LEFT_RETURNED;

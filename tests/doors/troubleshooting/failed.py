@@ -202,10 +202,10 @@ class Failed(unittest.TestCase):
         q.receive()
         q.settle("release")
         done = holdfast("schedule", "cancel", q.name, "--key", "k", "--include-ready")
-        self.assertEqual((done.returncode, done.stdout), (1, "2 messages of key k: cancelled, 2 left\n"))
-        self.assertRegex(done.stderr, "holds needs revoke.*ready again after a delivery needs revoke")
+        self.assertEqual((done.returncode, done.stdout), (1, "3 messages of key k: cancelled, 1 left\n"))
+        self.assertRegex(done.stderr, "holds needs revoke")
         self.assertEqual(
-            cli("schedule", "cancel", q.name, "--key", "k", "--revoke"), "2 messages of key k: cancelled\n"
+            cli("schedule", "cancel", q.name, "--key", "k", "--revoke"), "1 message of key k: cancelled\n"
         )
 
     def test_a_replay_says_how_many_unique_jobs_it_skipped(self):

@@ -104,8 +104,8 @@ static void one_of_fire_and_cancel_wins(void **state)
     expect_refused(cancel(r, id, true), HF_E_IN_FLIGHT, MESSAGE_LEASED);
 }
 
-/* Ready ones go with include_ready, unless they were handed out before. */
-static void ready_only_when_never_handed_out(void **state)
+/* Ready ones go with include_ready, also if they were handed out before. */
+static void ready_ones_need_include_ready(void **state)
 {
     struct rig *r = *state;
     struct slice receipt;
@@ -123,7 +123,7 @@ static void ready_only_when_never_handed_out(void **state)
     id = rig_send(r, "q", "x");
     receipt = rig_receive(r, "q", 1)->messages[0].receipt;
     (void)rig_settle(r, "q", SETTLE_RELEASE, receipt, -1);
-    expect_refused(cancel(r, id, true), HF_E_INVALID_ARGUMENT, MESSAGE_READY);
+    expect_refused(cancel(r, id, false), HF_E_INVALID_ARGUMENT, MESSAGE_READY);
     receipt = rig_receive(r, "q", 1)->messages[0].receipt;
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, receipt, -1)->error.status, HF_OK);
     expect_gone(cancel(r, id, true), GONE_ACKED);
@@ -537,7 +537,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(scheduled_is_removed),
         T(one_of_fire_and_cancel_wins),
-        T(ready_only_when_never_handed_out),
+        T(ready_ones_need_include_ready),
         T(retries_and_parked_can_be_removed),
         T(version_is_compared),
         T(strangers_are_not_found),

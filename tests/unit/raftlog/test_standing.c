@@ -172,6 +172,22 @@ static void a_job_that_is_set_aside_keeps_it(void **state)
     assert_true(is_duplicate(r, "2"));
 }
 
+static void include_ready_cancels_a_job_that_was_released(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request cancel = {.op = OP_MODIFY,
+                                      .modify = {.queue = slice_text("q"),
+                                                 .kind = MODIFY_CANCEL,
+                                                 .has_id = true,
+                                                 .id = {0, put(r, NULL, "a")},
+                                                 .include_ready = true}};
+
+    settle_next(r, SETTLE_RELEASE, 0);
+    assert_int_equal(rig_apply(r, &cancel)->error.status,
+                     is_old(r) ? HF_E_INVALID_ARGUMENT : HF_OK);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "a" : "");
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -190,6 +206,8 @@ int main(void)
         TEST(a_dead_job_frees_its_dedup_id),
         AT_LEVEL(10, a_dead_job_frees_its_dedup_id),
         TEST(a_job_that_is_set_aside_keeps_it),
+        TEST(include_ready_cancels_a_job_that_was_released),
+        AT_LEVEL(10, include_ready_cancels_a_job_that_was_released),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,6 +210,14 @@ static void on_queue_of_returned(void *ctx, const struct op_error *error,
     }
 }
 
+static void delete_returned(struct connection *c, const struct op_message *m)
+{
+    const struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = m->queue};
+
+    c->state = (void *)(uintptr_t)m;
+    call_try(&c->call, &show, on_queue_of_returned, c);
+}
+
 /* The connection's state is the job, until it has been tried as one that has returned. */
 static void on_cancelled(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
@@ -220,11 +228,7 @@ static void on_cancelled(void *ctx, const struct op_error *error,
     if (error == NULL) {
         beanstalk_answer(c, "DELETED");
     } else if (error->status == HF_E_INVALID_ARGUMENT && c->state != NULL) {
-        const struct op_message *m = c->state;
-        const struct op_request show = {.op = OP_QUEUE_SHOW,
-                                        .queue_show.queue = m->queue};
-
-        call_try(&c->call, &show, on_queue_of_returned, c);
+        delete_returned(c, c->state);
     } else if (error->status == HF_E_IN_FLIGHT ||
                error->status == HF_E_MESSAGE_NOT_FOUND) {
         beanstalk_answer(c, "NOT_FOUND");
@@ -256,6 +260,8 @@ static void on_found(struct connection *c, const struct op_message *m)
 {
     if (m == NULL || m->state == MESSAGE_LEASED) {
         beanstalk_answer(c, "NOT_FOUND");
+    } else if (m->state == MESSAGE_READY && m->first_received_at != 0) {
+        delete_returned(c, m);
     } else {
         cancel(c, m, false);
     }
