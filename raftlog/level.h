@@ -159,6 +159,7 @@
  *      a job that an operator has parked blocks its ordered group, and can be replaced
  *      a dead letter frees its dedup id, also if it is parked
  *      a cancel with `include_ready` covers every ready message
+ *      all commands select the same messages by group (lease/group_select.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -424,6 +424,13 @@ void purge_ranges(struct machine *m, const struct queue *q, const struct op_queu
 enum group_phase { GROUP_READY, GROUP_LEASED, GROUP_SCHEDULED, GROUP_PARKED, GROUP_PHASES };
 
 #define GROUP_PASSES 3
+/* After the passes, one phase searches the ready messages that have left their groups. */
+#define GROUP_LEFT (GROUP_PASSES * GROUP_PHASES)
+
+static bool is_group_cursor(const struct machine *m, struct slice cursor)
+{
+    return is_cursor(cursor, m->level >= LEVEL_ONE_CUSTOMER ? GROUP_LEFT + 1 : GROUP_LEFT);
+}
 
 static void purge_group_ready(struct purge *p, const struct group *g)
 {
@@ -484,7 +491,7 @@ int check_queue_purge_group(struct machine *m, const struct op_queue_purge_group
         return refuse_queue(&m->arena, error, op->queue);
     }
     if (op->cursor.data != NULL) {
-        return is_cursor(op->cursor, GROUP_PASSES * GROUP_PHASES) ? HF_OK : refuse_cursor(m, error);
+        return is_group_cursor(m, op->cursor) ? HF_OK : refuse_cursor(m, error);
     }
     if (backfill_lag(m, q) > 0) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "group",
@@ -507,9 +514,14 @@ void apply_queue_purge_group(struct machine *m, const struct apply *a)
         return;
     }
     begin(&p, op->cursor);
-    while (p.phase < GROUP_PASSES * GROUP_PHASES && purge_group_phase(&p) && p.left > 0) {
+    while (p.phase < GROUP_LEFT && purge_group_phase(&p) && p.left > 0) {
         p.phase++;
         p.next = (struct next){0};
+    }
+    if (m->level >= LEVEL_ONE_CUSTOMER && p.left > 0) {
+        p.phase = GROUP_LEFT;
+        p.states = 1U << MESSAGE_SCHEDULED; /* Also those that have become ready meanwhile. */
+        purge_ready(&p);
     }
     end_step(&p, &a->reply->count);
     m->chain = machine_mix(m->chain, p.removed);
@@ -522,11 +534,14 @@ void purge_group_ranges(struct machine *m, const struct queue *q,
     const struct next *n = &p.next;
     uint8_t key[GROUPED_KEY_BYTES];
 
-    if (op->cursor.data == NULL || !is_cursor(op->cursor, GROUP_PASSES * GROUP_PHASES)) {
+    if (op->cursor.data == NULL || !is_group_cursor(m, op->cursor)) {
         return;
     }
     begin(&p, op->cursor);
-    if (p.phase % GROUP_PHASES == GROUP_READY) {
+    if (p.phase == GROUP_LEFT) {
+        place_ranges_add(out, q, TREE_READY,
+                         ready_key(key, q->number, (uint32_t)n->priority, n->time_ms, n->id));
+    } else if (p.phase % GROUP_PHASES == GROUP_READY) {
         place_ranges_add(out, q, TREE_READY,
                          grouped_key(key, q->number, n->priority, n->time_ms, n->id));
     } else if (p.phase % GROUP_PHASES == GROUP_SCHEDULED) {

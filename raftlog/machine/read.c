@@ -749,11 +749,16 @@ static void peek_range(struct machine *m, const struct queue *q,
     }
 }
 
-/* The ready messages of one group have a part of `grouped` to themselves. */
+/* The ready messages of one group have a part of `grouped` to themselves. Those that have left their
+ * group follow, and must be searched for. */
 static void peek_ready_of_group(struct machine *m, const struct queue *q, const struct op_peek *op,
                                 struct range grouped, struct arena *arena, struct op_reply *reply)
 {
-    const uint64_t reached = op->cursor.data != NULL ? bytes_get_u64(op->cursor.data + 4) : 0;
+    const bool is_past_groups = op->cursor.len == READY_KEY_BYTES;
+    const uint64_t reached = is_past_groups            ? UINT64_MAX
+                             : op->cursor.data != NULL ? bytes_get_u64(op->cursor.data + 4)
+                                                       : 0;
+    struct range plain;
     struct peek_tally tally = {0};
     struct group_selection selection;
 
@@ -769,6 +774,11 @@ static void peek_ready_of_group(struct machine *m, const struct queue *q, const 
             peek_range(m, q, op, &grouped, number == reached ? op->cursor : (struct slice){0},
                        &tally, arena, reply);
         }
+    }
+    if (m->level >= LEVEL_ONE_CUSTOMER && reply->error.status == HF_OK &&
+        reply->receive.cursor.data == NULL && range_of(q, MESSAGE_READY, &plain)) {
+        peek_range(m, q, op, &plain, is_past_groups ? op->cursor : (struct slice){0}, &tally, arena,
+                   reply);
     }
 }
 
@@ -833,7 +843,8 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
         bytes_put_u32(grouped.prefix, q->number | GROUPED_BIT);
         grouped.key_len = GROUPED_KEY_BYTES;
     }
-    if (op->state == MESSAGE_READY && (op->cursor.len == GROUPED_KEY_BYTES || op->group.len > 0)) {
+    if (op->state == MESSAGE_READY &&
+        (op->cursor.len == GROUPED_KEY_BYTES || (op->group.len > 0 && op->cursor.data == NULL))) {
         r = grouped;
     }
     if (op->cursor.data != NULL &&

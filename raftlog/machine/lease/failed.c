@@ -11,6 +11,7 @@
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/lease/group_select.h"
 
 #define CURSOR_HEAD     13u
 #define BYTES_PER_VISIT 512u
@@ -134,12 +135,14 @@ static bool has_key(struct machine *m, const struct failed *f, struct slice key)
            keys_include(keys_of(m, f->id, copy), key, &count);
 }
 
-/* The group is the one that a list shows, which may be that of a partition. */
 static bool has_group(struct machine *m, const struct failed *f, struct slice group)
 {
     uint8_t copy[LIMIT_GROUP];
     struct slice name;
 
+    if (m->level >= LEVEL_ONE_CUSTOMER) {
+        return group_select_covers(m, group, f->id, &f->slot);
+    }
     return (f->slot.flags & SLOT_GROUPED) != 0
                ? group_name_of(m, f->id, copy, &name) && slice_equal(name, group)
                : has_field(m, f->id, FIELD_GROUP, group);

@@ -46,16 +46,31 @@ void group_select(struct machine *m, const struct queue *q, struct slice name,
     out->count++;
 }
 
+/* The name under which a user knows the group of a message; absent if it has none. */
+static struct slice customer_of(struct machine *m, uint64_t id, const struct slot *slot,
+                                uint8_t room[LIMIT_GROUP])
+{
+    struct slice name = {0};
+
+    if (slot_is_in_group(slot->flags, MESSAGE_READY)) {
+        if (!group_name_of(m, id, room, &name)) {
+            return (struct slice){0};
+        }
+        return (slot->flags & SLOT_TENANT) != 0 ? tenant_convert_name(name, room)
+                                                : name;
+    }
+    if (m->level >=
+        LEVEL_ONE_CUSTOMER) { /* It may have left its group: see partition.h. */
+        store_expect(m->store, message_field(m->store, id, FIELD_GROUP, room,
+                                             LIMIT_GROUP, &name) == HF_OK);
+    }
+    return name;
+}
+
 bool group_select_covers(struct machine *m, struct slice name, uint64_t id,
                          const struct slot *slot)
 {
     uint8_t room[LIMIT_GROUP];
-    struct slice own;
 
-    if (!slot_is_in_group(slot->flags, MESSAGE_READY) ||
-        !group_name_of(m, id, room, &own)) {
-        return false;
-    }
-    return slice_equal(
-        name, (slot->flags & SLOT_TENANT) != 0 ? tenant_convert_name(own, room) : own);
+    return slice_equal(name, customer_of(m, id, slot, room));
 }

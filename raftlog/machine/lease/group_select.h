@@ -2,11 +2,15 @@
  *
  * These are the messages of that group, and those of the SQS tenant with that id, which wait in a
  * group with another name (tenant.h). An index leads to the ready ones. For the other states, the
- * caller scans the queue in bounded steps and asks about each message. */
+ * caller scans the queue in bounded steps and asks about each message. So it does for the ready
+ * messages without a group, because a receive with `unordered` takes a message out of its group. */
 #ifndef HF_RAFTLOG_GROUP_SELECT_H
 #define HF_RAFTLOG_GROUP_SELECT_H
 
 #include "raftlog/machine/lease/group.h"
+
+/* From this level on, every command that selects by group asks group_select_covers. */
+#define LEVEL_ONE_CUSTOMER 11U
 
 struct group_selection {
     uint32_t count;

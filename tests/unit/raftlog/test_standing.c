@@ -188,6 +188,54 @@ static void include_ready_cancels_a_job_that_was_released(void **state)
     assert_string_equal(take(r, 9, NULL), is_old(r) ? "a" : "");
 }
 
+static void a_purge_finds_a_job_that_has_left_its_group(void **state)
+{
+    struct rig *r = *state;
+    struct slice q = slice_text("q");
+    const struct op_request receive = {
+        .op = OP_RECEIVE,
+        .receive = {.queues = &q, .queue_count = 1, .max = 2, .unordered = true}};
+    const struct op_request purge = {
+        .op = OP_QUEUE_PURGE_GROUP,
+        .queue_purge_group = {.queue = q, .group = slice_text("g")}};
+    const struct op_request peek = {
+        .op = OP_PEEK,
+        .peek = {
+            .queue = q, .state = MESSAGE_READY, .group = slice_text("g"), .limit = 9}};
+    struct op_reply *got;
+    struct op_reply listed = {0};
+
+    put(r, "g", "1");
+    put(r, "g", "2");
+    got = rig_apply(r, &receive);
+    assert_int_equal(got->receive.count, 2);
+    settle(r, SETTLE_FAIL, &got->receive.messages[0], HOUR_MS);
+    settle(r, SETTLE_FAIL, &got->receive.messages[1], 0);
+    put(r, NULL, "n");
+    machine_read(r->machine, &peek, r->now_ms, &r->arena, &listed);
+    assert_string_equal(initials(r, &listed.receive), is_old(r) ? "" : "2");
+    assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
+    pass(r, HOUR_MS);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "12n" : "n");
+}
+
+static void failed_commands_find_the_jobs_of_a_tenant(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request delete = {.op = OP_FAILED_DELETE,
+                                      .failed_delete = {.queue = slice_text("q"),
+                                                        .all = true,
+                                                        .group = slice_text("acme")}};
+
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    (void)send_one(r, "q",
+                   (struct op_send_entry){
+                       .body = slice_text("a"),
+                       .attributes = rig_attribute_text(r, "AWS.GroupId", "acme")});
+    settle_next(r, SETTLE_REJECT, -1);
+    assert_int_equal(rig_apply(r, &delete)->failed.count, is_old(r) ? 0 : 1);
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -208,6 +256,10 @@ int main(void)
         TEST(a_job_that_is_set_aside_keeps_it),
         TEST(include_ready_cancels_a_job_that_was_released),
         AT_LEVEL(10, include_ready_cancels_a_job_that_was_released),
+        TEST(a_purge_finds_a_job_that_has_left_its_group),
+        AT_LEVEL(10, a_purge_finds_a_job_that_has_left_its_group),
+        TEST(failed_commands_find_the_jobs_of_a_tenant),
+        AT_LEVEL(10, failed_commands_find_the_jobs_of_a_tenant),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
