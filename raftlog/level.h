@@ -160,6 +160,7 @@
  *      a dead letter frees its dedup id, also if it is parked
  *      a cancel with `include_ready` covers every ready message
  *      all commands select the same messages by group (lease/group_select.h)
+ *      a retry takes its place by the time at which it is ready again (lease/requeue.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -29,6 +29,7 @@
 #include "raftlog/machine/bundle/bundle_check.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/lease/requeue.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -46,6 +47,7 @@ struct seen {
     bool away;      /* it stands in another queue than it was sent to */
     uint32_t queue; /* where it stands */
     int64_t position_ms;
+    int64_t requeued_ms; /* Its first position, if it is ready and has one. */
     uint32_t priority;
     uint32_t letters; /* moves that are remembered */
     bool holder;
@@ -276,7 +278,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
         return wrong(v, "message %llu was moved, but has no move record",
                      (unsigned long long)id);
     }
-    must_be_moved = slot.arrival != 0 || slot.version != 0 ||
+    must_be_moved = slot.arrival != 0 || slot.version != 0 || slot.first_position_ms != 0 ||
                     (state == MESSAGE_SCHEDULED && slot.position_ms != at_ms) ||
                     (state == MESSAGE_LEASED && ((slot.flags & SLOT_KEYED) != 0 || queue_is_holding(q) ||
                                                  slot.part != PART_NONE));
@@ -295,6 +297,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     seen->away = slot.arrival != 0;
     seen->queue = number;
     seen->position_ms = slot.position_ms;
+    seen->requeued_ms = state == MESSAGE_READY ? slot.first_position_ms : 0;
     seen->priority = slot.priority;
     if (place_is_purged(q, id, &slot)) {
         if ((q->flags & QUEUE_SWEEPING) == 0) {
@@ -302,6 +305,12 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
                          (unsigned long long)id);
         }
         return HF_OK;
+    }
+    if (seen->requeued_ms != 0 &&
+        !store_get(v->m->store, TREE_AGE,
+                   requeue_key((uint8_t[AGE_KEY_BYTES]){0}, number, seen->requeued_ms, id),
+                   &(struct slice){0})) {
+        return wrong(v, "message %llu is not found by its first position", (unsigned long long)id);
     }
     t->ready += state == MESSAGE_READY;
     t->leased += state == MESSAGE_LEASED;
@@ -325,8 +334,8 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     if (((state == MESSAGE_READY &&
           (slot.priority < STEP(RANKS_SEARCHED) || age_is_complete(q))) ||
          state == MESSAGE_PARKED) &&
-        slot.position_ms < t->oldest_ms) {
-        t->oldest_ms = slot.position_ms;
+        slot_first_position_ms(&slot) < t->oldest_ms) {
+        t->oldest_ms = slot_first_position_ms(&slot);
     }
     return HF_OK;
 }
@@ -353,6 +362,15 @@ static int see_age(void *ctx, struct slice key, struct slice value)
     uint8_t at[READY_KEY_BYTES];
     struct slice entry;
 
+    if ((bytes_get_u32(key.data) & GROUPED_BIT) != 0) {
+        const struct seen *seen = find_seen(v, id);
+
+        return seen->requeued_ms != 0 &&
+                       slice_equal(key, requeue_key(at, seen->queue, seen->requeued_ms, id))
+                   ? HF_OK
+                   : wrong(v, "the first position of message %llu is left over",
+                           (unsigned long long)id);
+    }
     if (t == NULL || !age_covers(v->m, rank) ||
         !store_get(v->m->store, TREE_READY,
                    ready_key(at, q->number, rank, bytes_get_i64(key.data + 4), id),

@@ -24,7 +24,8 @@
 #define FORM_MASK        15U
 #define FORM_CAUSE_SHIFT 4U
 #define FORM_CAUSE_MASK  3U
-#define FORM_UNUSED      0xc0U
+#define FORM_REQUEUED    0x40U
+#define FORM_UNUSED      0x80U
 
 #define MARK_SUSPICION 3u
 #define MARK_EXCUSED   4u
@@ -88,6 +89,11 @@ size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
     size_t len = encode_form(slot, at);
 
     at[0] |= (uint8_t)(slot->cause << FORM_CAUSE_SHIFT);
+    if (slot->first_position_ms != 0) {
+        at[0] |= FORM_REQUEUED;
+        bytes_put_i64(at + len, slot->first_position_ms);
+        len += 8;
+    }
     if (slot->crashes != 0) {
         at[1] |= MARK_CRASHES;
         at[len++] = slot->crashes;
@@ -118,6 +124,14 @@ int slot_decode(struct slice value, struct slot *slot)
         slot->side_bytes = bytes_get_u16(at + value.len);
     }
     slot->crashes = (at[1] & MARK_CRASHES) != 0 ? at[--value.len] : 0;
+    slot->first_position_ms = 0;
+    if ((at[0] & FORM_REQUEUED) != 0) {
+        value.len -= 8;
+        slot->first_position_ms = bytes_get_i64(at + value.len);
+        if (slot->first_position_ms <= 0) {
+            return HF_E_CORRUPT;
+        }
+    }
     slot->alone = (at[1] & MARK_ALONE) != 0;
     slot->suspicion = at[1] & MARK_SUSPICION;
     slot->excused = (at[1] & MARK_EXCUSED) != 0;

@@ -31,7 +31,8 @@
  * Slot: the value of an index entry.
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
- *        from level 11 on, the form is in bits 0 to 3, and bits 4 and 5 are its slot_cause
+ *        from level 11 on, the form is in bits 0 to 3, and bits 4 and 5 are its slot_cause;
+ *        bit 6, it has a first position (lease/requeue.h)
  *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h);
  *        from level 7 on: bit 3, the slot ends with its side bytes; bits 4 and 5 its part_state;
  *        from level 10 on: bit 6, it runs alone; bit 7, it has crashes (lease/suspect.h)
@@ -43,6 +44,7 @@
  *    60  u8 length of the consumer, bytes; u16 length of the last error, bytes (at
  *        most LIMIT_REASON below level 4)
  *     .  u64 arrival [forms 3 and 4]    .  i64 redriven [form 4 only]
+ *     .  i64 first position [with bit 6 of the form]
  *     .  u8 crashes [with bit 7]
  *     .  u16 side bytes [any form, with bit 3]
  *
@@ -128,6 +130,7 @@ struct slot {
     uint32_t priority;
     uint32_t bytes;
     int64_t position_ms;
+    int64_t first_position_ms; /* 0 unless a retry has changed its position. */
     int64_t first_received_ms;
     int64_t since_ms;
     int64_t expires_ms;
@@ -151,7 +154,13 @@ static inline void slot_init(struct slot *slot)
     memset(slot, 0, offsetof(struct slot, consumer));
 }
 
-#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u + 1u + 2u)
+/* The time from which its retention counts. */
+static inline int64_t slot_first_position_ms(const struct slot *slot)
+{
+    return slot->first_position_ms != 0 ? slot->first_position_ms : slot->position_ms;
+}
+
+#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u + 8u + 1u + 2u)
 
 size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX]);
 /* HF_E_CORRUPT. */

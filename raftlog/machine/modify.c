@@ -22,7 +22,7 @@
  * visited, followed from level 7 on by one byte if a message has been changed so far.
  *
  * A message that is new moves to the position of its new time, and its ttl goes with
- * it; one that waits for a retry keeps its place in the order, as whatever comes back.
+ * it; one that has been delivered keeps its ttl, and lease/requeue.h decides its position.
  */
 #include "raftlog/machine/modify.h"
 
@@ -48,6 +48,7 @@
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/publisher.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/lease/requeue.h"
 
 #include <stdio.h>
 
@@ -288,7 +289,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
             place.state = MESSAGE_SCHEDULED;
             place.due_ms = c->due_ms;
         } else {
-            standing_end_wait(slot);
+            requeue_end_wait(c->m, c->q, slot, c->m->now_ms);
         }
     }
     if (place.state == MESSAGE_READY && place_is_expired(c->m, c->q, slot)) {

@@ -11,6 +11,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/frozen/quarantine.h"
+#include "raftlog/machine/lease/requeue.h"
 
 #include <stdio.h>
 
@@ -159,6 +160,7 @@ int64_t oldest_deletion_ms(struct machine *m, const struct queue *q)
 {
     uint8_t from[PARKED_KEY_BYTES];
     int64_t oldest = INT64_MAX;
+    int64_t requeued_ms;
     struct slice key;
 
     if (q->config.value[QUEUE_retention] == 0 || !queue_is_in_service(q) ||
@@ -166,6 +168,8 @@ int64_t oldest_deletion_ms(struct machine *m, const struct queue *q)
         return INT64_MAX;
     }
     (void)oldest_ready(m, q, &oldest); /* none: INT64_MAX stays */
+    requeued_ms = requeue_oldest_ms(m, q);
+    oldest = requeued_ms < oldest ? requeued_ms : oldest;
     if (q->parked != 0 &&
         first_kept(m, q, TREE_PARKED, parked_key(from, q->number, 0, 0), &key) &&
         bytes_get_i64(key.data + 4) < oldest) {

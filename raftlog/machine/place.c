@@ -23,6 +23,7 @@
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/routing/publisher.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/lease/requeue.h"
 
 #define MOVED_BYTES 28u
 /* A step's budget counts this many removed records as one unit. */
@@ -110,7 +111,7 @@ static void note_moved(struct machine *m, const struct queue *q, uint64_t id,
     /* The receipt of an earlier delivery does not know the deadline of this one. */
     bool again = m->level >= 4 && slot->epoch > 1;
     bool needed =
-        away || slot->version != 0 ||
+        away || slot->version != 0 || slot->first_position_ms != 0 ||
         (place.state == MESSAGE_LEASED
              ? place.extended || keyed || again || queue_is_holding(q)
              : place.state == MESSAGE_SCHEDULED && place.due_ms != slot->position_ms);
@@ -171,6 +172,9 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
     if (place.state != MESSAGE_PARKED) {
         slot->flags &= (uint16_t)~SLOT_STRANDED;
         standing_end_set_aside(slot);
+    } else {
+        slot->position_ms = slot_first_position_ms(slot);
+        slot->first_position_ms = 0;
     }
     if (slot->part != PART_NONE) {
         part_enters(m, id, slot, place.state);
@@ -197,7 +201,11 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
                 publisher_file(m, q, id, slot);
             }
         } /* else group_enter writes it */
-        queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(q, slot->position_ms));
+        if (slot->first_position_ms != 0) {
+            requeue_put(m, q, id, slot);
+        }
+        queue_expect(&m->queues, q, LANE_CHORE,
+                     place_retention_end(q, slot_first_position_ms(slot)));
         queue_touch(&m->queues, q);
         break;
     case MESSAGE_LEASED:
@@ -234,6 +242,9 @@ static void unfile(struct machine *m, const struct queue *q, uint64_t id,
         tags_remove(m, q->number, id, slot->priority, slot->position_ms);
     }
     age_remove(m, q, id, slot);
+    if (slot->first_position_ms != 0) {
+        requeue_remove(m, q, id, slot);
+    }
     if ((q->flags & QUEUE_PREPARED) != 0) {
         publisher_unfile(m, q, id, slot);
     }
@@ -268,6 +279,10 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         filed.flags = bytes_get_u16(value.data + 2);
         filed.priority = bytes_get_u32(value.data + 4);
         filed.position_ms = bytes_get_i64(value.data + 12);
+        filed.first_position_ms = 0;
+        if ((filed.flags & SLOT_MOVED) != 0) { /* Only then can it have a first position. */
+            (void)place_slot(m, value, &filed);
+        }
         unfile(m, q, bytes_get_u64(key.data + key.len - 8), &filed);
         q->front.priority = 0; /* a receive sets it again */
     }
@@ -637,7 +652,7 @@ enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
 bool place_is_expired_at(const struct queue *q, const struct slot *slot, int64_t now_ms)
 {
     return (slot->expires_ms != 0 && slot->expires_ms <= now_ms) ||
-           place_retention_end(q, slot->position_ms) <=
+           place_retention_end(q, slot_first_position_ms(slot)) <=
                now_ms + (PLANTED(retention_ends_early) ? 1000 : 0);
 }
 
@@ -655,6 +670,7 @@ void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slo
     standing_forget_delivery(slot);
     standing_end_set_aside(slot);
     slot->position_ms = m->now_ms;
+    slot->first_position_ms = 0;
     counter_renew(m, &slot->version); /* its place cannot be derived any more */
     place_put(m, q, id, slot, parked);
 }
@@ -730,6 +746,8 @@ void place_settle_retention(struct machine *m, struct queue *q)
     } else if (bytes_get_i64(key.data + 4) < oldest) {
         oldest = bytes_get_i64(key.data + 4);
     }
+    at = requeue_oldest_ms(m, q);
+    oldest = at < oldest ? at : oldest;
     q->earliest_ms[LANE_CHORE] =
         oldest == INT64_MAX ? INT64_MAX : place_retention_end(q, oldest);
     once_expect(m, q);

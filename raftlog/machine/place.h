@@ -5,9 +5,9 @@
  *   SCHEDULED  `due`     lane SCHEDULED, due time
  *   PARKED     `parked`  queue u32, position i64, id u64
  * The value is the slot (message.h). Order of delivery is priority, then position,
- * then id; position is max(sent, deliver_at), so a returned message keeps its place,
- * scheduled ones stand in due order and then in send order, and every ready or parked
- * key can be derived from the message record.
+ * then id; position is max(sent, deliver_at), so a released message keeps its place,
+ * scheduled ones stand in due order and then in send order, and a ready or parked
+ * key can be derived from the message record. A retry gets a new position (lease/requeue.h).
  *
  * `moved`, key id u64, value u8 state, 3 bytes reserved (0), u32 queue (0 = the one it
  * was sent to), i64 due (LEASED, SCHEDULED), i64 position, u32 priority: only for a
@@ -16,6 +16,7 @@
  * modified (its version is not 0); and the lease of a message with keys, which is found
  * without a receipt. From level 4 on, also the lease of every delivery but the first,
  * and every lease in a holding queue. From level 7 on, also the lease of a part of a bundle.
+ * From level 11 on, also every place of a message with a first position.
  *
  * I4: each live message has exactly one entry, counted in its queue's hot record.
  * I5: a slot carries SLOT_MOVED exactly when there is a `moved` record. */

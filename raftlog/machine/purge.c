@@ -87,7 +87,7 @@ static bool is_late_copy(const struct purge *p, enum message_state state, uint64
     struct message message;
 
     return p->q->backfill.history != 0 && (slot->flags & SLOT_COPY) != 0 && slot->arrival == 0 &&
-           (state == MESSAGE_SCHEDULED || slot->position_ms <= p->began_ms) &&
+           (state == MESSAGE_SCHEDULED || slot_first_position_ms(slot) <= p->began_ms) &&
            message_peek(p->m->store, id, &message) && message.original < p->floor_id;
 }
 

@@ -152,7 +152,7 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
         count_removed(t, place_expire(t->m, q, claim->id, &claim->slot), claim->slot.flags);
         return true;
     }
-    t->is_barred = claim->slot.position_ms >= t->barrier_ms;
+    t->is_barred = slot_first_position_ms(&claim->slot) >= t->barrier_ms;
     if (t->is_barred || !passes(t, q, claim)) {
         return false;
     }

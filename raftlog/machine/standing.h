@@ -82,6 +82,7 @@ static inline void standing_end_set_aside(struct slot *slot)
 /* Call this when its failures are reset. */
 static inline void standing_start_anew(struct slot *slot)
 {
+    slot->first_position_ms = 0;
     slot->cause = CAUSE_UNRECORDED;
 }
 

@@ -10,6 +10,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/lease/requeue.h"
 
 /* The walk over a queue: ranges of trees, one after the other. Grouped READY messages
  * stand under the number of the queue with its highest bit set. */
@@ -337,6 +338,7 @@ void sweep_retention(struct machine *m, struct queue *q, uint32_t *budget)
     expire_ready(m, q, budget);
     expire_ranked(m, q, budget);
     group_expire(m, q, budget);
+    requeue_expire(m, q, budget);
     expire_parked(m, q, budget);
     history_sweep(m, q, budget);
     place_settle_retention(m, q);

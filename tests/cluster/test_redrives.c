@@ -188,10 +188,12 @@ static void r15_redrive_starts_fresh(void **state)
         t = queue_take(k, "r15", 1000, 60000);
         assert_true(t.any);
         assert_int_equal(t.deliveries, n);
+        if (n == 1) { /* Its retry would wait behind the others. */
+            queue_drain(k, "r15", 199, 5000, see, &s);
+        }
         assert_status(queue_settle(k, "r15", SETTLE_FAIL, t.receipt, 0).status, HF_OK);
     }
     assert_true(queue_until(k, "r15-dead", PATIENCE_MS, queue_ready_is, 1));
-    queue_drain(k, "r15", 199, 5000, see, &s);
     assert_int_equal(s.total, 199);
     assert_int_equal(s.wrong, 0);
     assert_int_equal(s.counts, 0);

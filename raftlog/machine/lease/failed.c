@@ -13,6 +13,8 @@
 #include "raftlog/machine/standing.h"
 #include "raftlog/machine/lease/group_select.h"
 
+#include <sys/param.h>
+
 #define CURSOR_HEAD     13u
 #define BYTES_PER_VISIT 512u
 #define CRASH_NAME      "lease_expired: the job crashed its worker"
@@ -190,8 +192,7 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
 
     if (f->holder == q) {
         f->error = slice_of(f->slot.error, f->slot.error_len);
-        f->at_ms = f->slot.since_ms > f->slot.position_ms ? f->slot.since_ms
-                                                          : f->slot.position_ms;
+        f->at_ms = MAX(f->slot.since_ms, slot_first_position_ms(&f->slot));
         note_counts(f, f->slot.failures, f->slot.crashes, f->slot.first_received_ms);
         return is_in_set(m, set, f);
     }

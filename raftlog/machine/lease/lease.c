@@ -19,6 +19,7 @@
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/lease/requeue.h"
 
 /* The longest form in msgpack of a message's own retry policy: a map in which each pair has the
  * longest name and a list of steps. */
@@ -310,6 +311,7 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot, enum lease_end end, int64_t delay_ms,
                        struct slice reason, uint64_t random)
 {
+    const int64_t leased_position_ms = slot->position_ms;
     struct place place = {.state = MESSAGE_READY};
     enum dead_reason dead;
     bool expired;
@@ -353,10 +355,12 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
         place.state = MESSAGE_SCHEDULED;
         place.due_ms = m->now_ms + delay_ms;
         standing_begin_wait(slot);
+    } else if (place.state == MESSAGE_READY && (end == LEASE_FAILED || end == LEASE_LAPSED)) {
+        requeue_retry(m, q, slot, m->now_ms);
     }
     place_put(m, q, id, slot, place);
     if ((slot->flags & SLOT_GROUPED) != 0 && place.state != MESSAGE_PARKED) {
-        run_return_after(m, q, id, slot, end == LEASE_UNDELIVERED);
+        run_return_after(m, q, id, slot, leased_position_ms, end == LEASE_UNDELIVERED);
     }
     return place;
 }

@@ -117,9 +117,9 @@ static void defer(struct machine *m, struct queue *q, struct slice name,
 }
 
 void run_return_after(struct machine *m, struct queue *q, uint64_t id,
-                      const struct slot *slot, bool undelivered)
+                      const struct slot *slot, int64_t position_ms, bool undelivered)
 {
-    const struct rest rest = {slot->position_ms, id, undelivered};
+    const struct rest rest = {position_ms, id, undelivered};
     struct slot later;
     uint64_t later_id;
     struct group g;

@@ -25,9 +25,10 @@
 
 /* The attempt of this grouped message has ended, and it is still in the queue. The later messages
  * of its run return with it. `undelivered` says that they did not reach the consumer either. In an
- * independent group they stay leased, and the group goes behind the waiting ones. */
+ * independent group they stay leased, and the group goes behind the waiting ones.
+ * `position_ms` is the position that the message had during its lease. */
 void run_return_after(struct machine *m, struct queue *q, uint64_t id,
-                      const struct slot *slot, bool undelivered);
+                      const struct slot *slot, int64_t position_ms, bool undelivered);
 
 /* Whether this leased message only waits for a FIRE to return it. */
 bool run_return_is_due(struct machine *m, const struct queue *q, uint64_t id,

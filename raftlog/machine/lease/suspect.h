@@ -7,7 +7,7 @@
  *
  * A lease that expires after its worker has begun to run the message alone is a *crash*. Only
  * workers that isolate suspects say so, so the expired leases of other consumers are never crashes.
- * A job that crashes at every start would keep its worker from doing anything else, because it is
+ * A job that crashes at every start would keep its worker from doing anything else, if it is
  * first in line after each restart. So it waits from its third crash on, and `max_crashes` gives it
  * up.
  *

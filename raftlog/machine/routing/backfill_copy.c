@@ -16,6 +16,7 @@
 #include "raftlog/machine/routing/topic_history.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/lease/requeue.h"
 
 #include <sys/param.h>
 
@@ -156,6 +157,10 @@ static bool remove_old_copy(const struct step *s, const struct message *copy)
 
     if (id == 0) { /* LANE_CHORE lists the ready messages that have a group. */
         id = find_copy(m, TREE_DUE, due_key(due, q->number, lane, copy->position_ms, 0),
+                       copy->original);
+    }
+    if (id == 0) {
+        id = find_copy(m, TREE_AGE, requeue_key(ready, q->number, copy->position_ms, 0),
                        copy->original);
     }
     if (id == 0 || !place_find(m, q, id, &slot, &place) ||

@@ -35,6 +35,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/lease/requeue.h"
 
 static void spend(uint32_t *budget, uint32_t cost)
 {
@@ -127,6 +128,7 @@ static void fire_scheduled(struct machine *m, struct queue *q, uint32_t *budget)
     uint64_t id;
 
     while (*budget > 0 && due_now(m, q, LANE_SCHEDULED, again, &id, &value)) {
+        struct slice key;
         struct slot slot;
 
         if (!place_slot(m, value, &slot)) {
@@ -138,8 +140,10 @@ static void fire_scheduled(struct machine *m, struct queue *q, uint32_t *budget)
             spend(budget, 1 + place_sweep(m, q, id, &slot) / 16);
             continue;
         }
+        if (standing_is_between_attempts(&slot) && store_here(m->store, TREE_DUE, &key, &value)) {
+            requeue_end_wait(m, q, &slot, bytes_get_i64(key.data + 5));
+        }
         place_drop(m, q, MESSAGE_SCHEDULED);
-        standing_end_wait(&slot);
         m->chain = machine_mix(m->chain, id);
         if (place_is_expired(m, q, &slot)) {
             spend(budget, 1 + place_expire(m, q, id, &slot) / 16);

@@ -207,8 +207,8 @@ static void ttl_moves_with_the_due_time(void **state)
     assert_int_equal(rig_stats(r, "q")->ready, 0);
 }
 
-/* What waits for a retry keeps its place in the order. */
-static void retry_keeps_its_place(void **state)
+/* A retry that is fired now stands behind what was ready before. */
+static void retry_that_is_fired_waits_its_turn(void **state)
 {
     struct rig *r = *state;
     struct op_reply *reply;
@@ -230,8 +230,8 @@ static void retry_keeps_its_place(void **state)
     assert_int_equal(reply->modify.state, MESSAGE_READY);
     assert_false(look(r, first)->retry);
     assert_int_equal(look(r, first)->failures, 1);
-    assert_int_equal(rig_receive(r, "q", 1)->messages[0].id.low, first);
     assert_int_equal(rig_receive(r, "q", 1)->messages[0].id.low, second);
+    assert_int_equal(rig_receive(r, "q", 1)->messages[0].id.low, first);
 }
 
 /* What a change finds over its time goes the way of what expires: here to the
@@ -934,7 +934,7 @@ int main(void)
         T(rescheduled_ones_stand_in_due_order),
         T(reschedule_has_the_bounds_of_a_send),
         T(ttl_moves_with_the_due_time),
-        T(retry_keeps_its_place),
+        T(retry_that_is_fired_waits_its_turn),
         T(change_of_an_expired_message_is_told),
         T(fire_now_is_at_once),
         T(priority_is_changed),

@@ -1,5 +1,6 @@
 /* test_standing.c: the rules for each state of a job. Most cases also run at level 10, and show
  * what that level decides instead. */
+#include "raftlog/rules/attribute.h"
 #include "tests/unit/raftlog/group_rig.h"
 
 #define HOUR_MS 3600000LL
@@ -236,6 +237,69 @@ static void failed_commands_find_the_jobs_of_a_tenant(void **state)
     assert_int_equal(rig_apply(r, &delete)->failed.count, is_old(r) ? 0 : 1);
 }
 
+/* "a" fails at once, the lease of "b" expires, "c" waits for its retry, and "r" is released. */
+static const char *order_after_failures(struct rig *r, const char *group)
+{
+    struct op_receive_reply *got;
+
+    put(r, group, "a");
+    put(r, group, "b");
+    put(r, group, "c");
+    put(r, group, "r");
+    got = rig_receive_for(r, "q", 4, 1000);
+    assert_int_equal(got->count, 4);
+    r->now_ms++;
+    put(r, group, "1");
+    r->now_ms++;
+    settle(r, SETTLE_FAIL, &got->messages[0], 0);
+    settle(r, SETTLE_FAIL, &got->messages[2], 5000);
+    settle(r, SETTLE_RELEASE, &got->messages[3], 5000);
+    pass(r, 2000);
+    put(r, group, "2");
+    pass(r, 4000);
+    put(r, group, "3");
+    rig_checkpoint(r);
+    rig_reopen(r);
+    return take(r, 9, NULL);
+}
+
+static void retries_wait_their_turn(void **state)
+{
+    assert_string_equal(order_after_failures(*state, NULL),
+                        is_old(*state) ? "abcr123" : "r1ab2c3");
+}
+
+static void so_they_do_in_a_group_without_an_order(void **state)
+{
+    assert_int_equal(rig_set_text(*state, "q", "group_order", "none"), HF_OK);
+    assert_int_equal(rig_set(*state, "q", "max_inflight_per_group", 9), HF_OK);
+    assert_string_equal(order_after_failures(*state, "g"),
+                        is_old(*state) ? "abcr123" : "r1ab2c3");
+}
+
+static void a_tube_keeps_its_order(void **state)
+{
+    assert_int_equal(rig_set(*state, "q", "max_message_bytes", TUBE_MESSAGE_BYTES),
+                     HF_OK);
+    assert_string_equal(order_after_failures(*state, NULL), "abcr123");
+}
+
+static void a_retry_behind_younger_messages_expires_on_time(void **state)
+{
+    struct rig *r = *state;
+
+    put(r, NULL, "a");
+    r->now_ms += HOUR_MS;
+    put(r, NULL, "n");
+    settle_next(r, SETTLE_FAIL, 0);
+    assert_int_equal(rig_set(r, "q", "retention", 2 * HOUR_MS), HF_OK);
+    pass(r, HOUR_MS - 100);
+    expect_state(r, "q", 2, 0, 0, 0);
+    pass(r, 100);
+    expect_state(r, "q", 1, 0, 0, 0);
+    assert_string_equal(take(r, 9, NULL), "n");
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -260,6 +324,12 @@ int main(void)
         AT_LEVEL(10, a_purge_finds_a_job_that_has_left_its_group),
         TEST(failed_commands_find_the_jobs_of_a_tenant),
         AT_LEVEL(10, failed_commands_find_the_jobs_of_a_tenant),
+        TEST(retries_wait_their_turn),
+        AT_LEVEL(10, retries_wait_their_turn),
+        TEST(so_they_do_in_a_group_without_an_order),
+        AT_LEVEL(10, so_they_do_in_a_group_without_an_order),
+        TEST(a_tube_keeps_its_order),
+        TEST(a_retry_behind_younger_messages_expires_on_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -178,7 +178,7 @@ static void a_job_that_crashes_holds_back_no_other(void **state)
     struct op_receive_reply *got;
 
     make_unordered(r, 1);
-    put_each(r, "g", "!ab");
+    put_each(r, "g", "!");
     for (unsigned expiries = 0; expiries <= CRASHES_BEFORE_WAIT; expiries++) {
         struct op_settle_entry entry = {.delay = {true, 1000}};
         const struct op_request run_alone = {.op = OP_SETTLE,
@@ -195,6 +195,8 @@ static void a_job_that_crashes_holds_back_no_other(void **state)
         r->now_ms += MINUTE_MS;
         rig_fire_due(r);
     }
+    r->now_ms++; /* Later jobs would stand behind it if it did not wait. */
+    put_each(r, "g", "ab");
     assert_string_equal(take(r, 10, &got), "a");
     settle(r, SETTLE_ACK, &got->messages[0], -1);
     assert_string_equal(take(r, 10, NULL), "b");
