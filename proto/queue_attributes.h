@@ -52,7 +52,7 @@
       "wait after the first failure")                                                  \
     X(retry_multiplier, 17, COUNT, 2, 1, 100, "", 1,                                   \
       "factor applied after each further failure (retry = exponential)")               \
-    X(retry_max, 18, MS, 60000, 0, LIMIT_DELAY_HARD_MS, "", 1,                         \
+    X(retry_max, 18, MS, 3600000, 0, LIMIT_DELAY_HARD_MS, "", 1,                       \
       "the longest wait before a retry; retry_initial, if that is longer")              \
     X(retry_jitter, 19, PERCENT, 20, 0, 100, "", 1,                                    \
       "random variation of each wait, in either direction")                            \

@@ -161,6 +161,7 @@
  *      a cancel with `include_ready` covers every ready message
  *      all commands select the same messages by group (lease/group_select.h)
  *      a retry takes its place by the time at which it is ready again (lease/requeue.h)
+ *      the default of `retry_max` is an hour (a minute before)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

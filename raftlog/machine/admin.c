@@ -69,6 +69,9 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
     if (q != NULL && q->config.value[QUEUE_retention] == RETENTION_OF_LEVEL_1_MS) {
         unset.value[QUEUE_retention] = RETENTION_OF_LEVEL_1_MS;
     }
+    if (q != NULL && q->config.value[QUEUE_retry_max] == RETRY_MAX_OF_LEVEL_10_MS) {
+        unset.value[QUEUE_retry_max] = RETRY_MAX_OF_LEVEL_10_MS;
+    }
     *config = unset;
     if (q == NULL && policy_admit(m, op->queue, config, error) != HF_OK) {
         return error->status;

@@ -63,6 +63,9 @@ void queue_config_defaults(struct queue_config *c, uint32_t level)
     if (level < 2) {
         c->value[QUEUE_retention] = RETENTION_OF_LEVEL_1_MS;
     }
+    if (level < 11) {
+        c->value[QUEUE_retry_max] = RETRY_MAX_OF_LEVEL_10_MS;
+    }
 }
 
 /* Number of single-character edits between two short names, at most `bound` + 1. */

@@ -74,6 +74,8 @@ bool queue_config_set_text(struct queue_config *c, enum queue_attribute a,
 
 /* The retention of a queue that was made at level 1 and told nothing. */
 #define RETENTION_OF_LEVEL_1_MS 345600000ll
+/* The default of `retry_max` below level 11. */
+#define RETRY_MAX_OF_LEVEL_10_MS 60000LL
 
 /* What a queue has that is made at this level of the cluster and told nothing. */
 void queue_config_defaults(struct queue_config *c, uint32_t level);

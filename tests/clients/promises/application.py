@@ -171,7 +171,7 @@ class Application:
 
     def limits(self) -> dict[str, int]:
         if self.settings["max_failures"] == "manual":
-            return self.manual.limits | {"retry_max": 20}  # or a broken job would take 90 minutes
+            return self.manual.limits | {"retry_max": 20}  # or a broken job would take days
         return {"max_failures": int(self.settings["max_failures"])}
 
     def attributes(self, kind: str) -> dict[str, object]:

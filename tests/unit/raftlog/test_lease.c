@@ -210,10 +210,11 @@ static void release_counts_nothing_and_keeps_the_place(void **state)
     assert_int_equal(got->messages[0].deliveries, 2);
 }
 
-/* The waits of the default policy: 1 s, doubling, at most 60 s, 20 % either way. */
+/* The waits of the default policy: 1 s, doubling, at most an hour, 20 % either way. */
 static void failures_wait_by_policy(void **state)
 {
-    static const int64_t waits[] = {1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
+    static const int64_t waits[] = {1000,   2000,   4000,   8000,    16000,   32000,   64000,
+                                    128000, 256000, 512000, 1024000, 2048000, 3600000, 3600000};
     struct rig *r = *state;
     bool differs = false;
 

@@ -300,6 +300,32 @@ static void a_retry_behind_younger_messages_expires_on_time(void **state)
     assert_string_equal(take(r, 9, NULL), "n");
 }
 
+static int64_t wait_after_many_failures(struct rig *r, const char *queue)
+{
+    int64_t wait_ms = 0;
+
+    assert_int_equal(rig_set(r, queue, "retry_jitter", 0), HF_OK);
+    (void)rig_send(r, queue, "a");
+    for (int i = 0; i < 20; i++) {
+        pass(r, wait_ms + 1);
+        wait_ms = rig_settle(r, queue, SETTLE_FAIL, take_next(r, queue), -1)
+                      ->next_visible_at -
+                  r->now_ms;
+    }
+    return wait_ms;
+}
+
+static void the_default_wait_of_a_new_queue_grows_to_an_hour(void **state)
+{
+    struct rig *r = *state;
+
+    rig_cross(r, 11);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_create(r, "new"), HF_OK);
+    assert_int_equal(wait_after_many_failures(r, "q"), 60000);
+    assert_int_equal(wait_after_many_failures(r, "new"), HOUR_MS);
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -330,6 +356,7 @@ int main(void)
         AT_LEVEL(10, so_they_do_in_a_group_without_an_order),
         TEST(a_tube_keeps_its_order),
         TEST(a_retry_behind_younger_messages_expires_on_time),
+        AT_LEVEL(10, the_default_wait_of_a_new_queue_grows_to_an_hour),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
