@@ -162,6 +162,7 @@
  *      all commands select the same messages by group (lease/group_select.h)
  *      a retry takes its place by the time at which it is ready again (lease/requeue.h)
  *      the default of `retry_max` is an hour (a minute before)
+ *      a firing that a paused or full queue rejects stays due; its send time is the planned one
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -129,6 +129,8 @@ struct metrics {
     X(disk_low, "disk_low", "1 while sends are rejected for lack of space")            \
     X(letters_parked, "dead_letters_parked_total",                                     \
       "Dead letters parked because their dead-letter queue is full, frozen or gone")   \
+    X(firings_skipped, "recurring_skipped_total",                                      \
+      "Firings that recurring rules have skipped")                                     \
     X(frozen_queues, "frozen_queues", "Queues that are frozen")                        \
     X(frozen_topics, "frozen_topics", "Topics that are frozen")                        \
     X(frozen_features, "frozen_features", "Operations and timers that are frozen")     \

@@ -441,6 +441,13 @@ static void server_on_prepare(uv_prepare_t *prepare)
     watchdog_feed();
 }
 
+static uint64_t server_firings_skipped(const struct server *s)
+{
+    const struct machine *m = raftlog_machine(s->log);
+
+    return m != NULL ? machine_firings_skipped(m) : 0;
+}
+
 static uint64_t server_letters_parked(const struct server *s, char *queue, size_t size)
 {
     struct machine *m = raftlog_machine(s->log);
@@ -688,6 +695,7 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .disk_free_bytes = (int64_t)status->disk_free_bytes,
         .disk_low = raftlog_lacks_space(s->log, SPACE_FOR_SEND),
         .letters_parked = (int64_t)server_letters_parked(s, queue, sizeof queue),
+        .firings_skipped = (int64_t)server_firings_skipped(s),
         .frozen_queues = server_frozen_count(s, FROZEN_QUEUE),
         .frozen_topics = server_frozen_count(s, FROZEN_TOPIC),
         .frozen_features = server_frozen_count(s, FROZEN_FEATURE),

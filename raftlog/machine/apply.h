@@ -66,6 +66,9 @@ int send_check(struct machine *m, const struct queue *q, const struct op_send_en
  * it. */
 void send_message(struct machine *m, struct queue *q, const struct op_send_entry *e,
                   struct op_send_result *result);
+/* The same for a message that shows an earlier send time. Its position still counts from now. */
+void send_message_as_of(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                        int64_t sent_ms, struct op_send_result *result);
 
 /* The same for a message that has no delay and no dedup id, whatever the queue's limits say.
  * Returns its id. */

@@ -491,6 +491,8 @@ uint64_t machine_store_bytes(const struct machine *m); /* used pages x page size
  * dead-letter queue (it is full, or deleted); `queue` (at most `size` bytes, may be empty)
  * is the last one whose messages are kept back so. */
 uint64_t machine_letters_parked(const struct machine *m, char *queue, size_t size);
+/* How many firings recurring rules have skipped since the state was loaded. */
+uint64_t machine_firings_skipped(const struct machine *m);
 
 /* A queue whose retention deletes its first message soon: within a quarter of the
  * retention, and within a day. */

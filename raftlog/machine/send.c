@@ -372,7 +372,7 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
 }
 
 static void store_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,
-                        struct op_send_result *result)
+                        int64_t sent_ms, struct op_send_result *result)
 {
     BLAME(m, q->number);
     int64_t due_ms = m->now_ms;
@@ -408,7 +408,7 @@ static void store_entry(struct machine *m, struct queue *q, const struct op_send
         make_room(m, q, &once, &slot);
     } else {
         once.id = m->next_id++;
-        once.sent_ms = m->now_ms;
+        once.sent_ms = sent_ms;
     }
     slot.priority = priority_of(q, e);
     if (write_message(m, q, &once, due_ms, slot.priority, tenant, e)) {
@@ -427,8 +427,8 @@ static void store_entry(struct machine *m, struct queue *q, const struct op_send
     once_answer(m, &once, result);
 }
 
-void send_message(struct machine *m, struct queue *q, const struct op_send_entry *e,
-                  struct op_send_result *result)
+void send_message_as_of(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                        int64_t sent_ms, struct op_send_result *result)
 {
     const struct slice group = tenant_as_group(q, e);
     struct op_send_entry grouped;
@@ -438,7 +438,13 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
         grouped.group = group;
         e = &grouped;
     }
-    store_entry(m, q, e, result);
+    store_entry(m, q, e, sent_ms, result);
+}
+
+void send_message(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                  struct op_send_result *result)
+{
+    send_message_as_of(m, q, e, m->now_ms, result);
 }
 
 int send_check_copy(struct machine *m, struct queue *q,

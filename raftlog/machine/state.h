@@ -114,6 +114,7 @@ struct machine {
      * because their dead-letter queue did not take them, and the last such queue. */
     uint64_t letters_parked;
     uint32_t letters_parked_in;
+    uint64_t firings_skipped;    /* memory only: see machine_firings_skipped */
     uint64_t held_unrouted;      /* memory only: see machine_take_unrouted */
     uint64_t copies_skipped;     /* memory only: see machine_take_skipped */
     uint64_t dead_counted_below; /* memory only: the walk of lease/dead_count.h */

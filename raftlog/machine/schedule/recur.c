@@ -14,6 +14,7 @@
 #include "raftlog/rules/refuse.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #define RECUR_BYTES     64u
 #define YEAR_MS         (365 * 86400000ll)
@@ -542,27 +543,35 @@ static bool is_there(struct machine *m, struct queue *q, const struct recur *r)
            (place.state != MESSAGE_PARKED || m->level < 5);
 }
 
-static void fire_one(struct machine *m, struct queue *q, struct recur *r,
-                     const struct op_recur_set *op)
+/* Send the firing that was planned for this time of the rule. False: the queue is paused or full,
+ * and the firing is to stay due. */
+static bool fire_one(struct machine *m, struct queue *q, struct recur *r,
+                     const struct op_recur_set *op, int64_t planned_ms)
 {
+    const bool keeps = m->level >= LEVEL_FIRINGS_KEPT;
     struct op_send_entry entry = message_of(op);
     struct op_send_result result;
 
     memset(&result, 0, sizeof result);
-    if (pause_holds(m, q, PAUSE_SEND) ||
-        (op->overlap == OVERLAP_SKIP && is_there(m, q, r))) {
+    if (pause_holds(m, q, PAUSE_SEND)) {
         r->skipped++;
-        return;
+        return !keeps;
+    }
+    if (op->overlap == OVERLAP_SKIP && is_there(m, q, r)) {
+        r->skipped++;
+        return true;
     }
     entry.keys = keys_with_rule(m, entry.keys, slice_of(r->key, r->key_len));
-    send_message(m, q, &entry, &result);
+    send_message_as_of(m, q, &entry, keeps ? planned_ms + offset_of(m, op) : m->now_ms,
+                       &result);
     if (result.error.status != HF_OK) {
         r->skipped++; /* the queue is full, or does not take it any more */
-        return;
+        return !keeps || result.error.status != HF_E_QUEUE_FULL;
     }
     r->fired++;
     r->last_ms = m->now_ms;
     r->last_id = result.id.low;
+    return true;
 }
 
 /* The rule remembers the message, so that with `overlap` skip no firing runs beside it. */
@@ -614,12 +623,22 @@ static uint32_t extra_cost(const struct machine *m, const struct recur *r,
     return bytes / STORE_PAGE + (searched ? (uint32_t)(ahead_ms / YEAR_MS) : 0);
 }
 
-/* One firing, or the way past those that were missed. Returns what it cost. */
+/* Try the firing of an unfiled rule again after this time. */
+static void postpone(struct machine *m, struct recur *r, int64_t wait_ms)
+{
+    r->postponed_ms = m->now_ms + wait_ms;
+    recur_store(m, r);
+    file_due(m, r);
+}
+
+/* Make one firing, or pass those that were missed, and file the rule again. Returns the cost. */
 static uint32_t step(struct machine *m, struct queue *q, struct recur *r,
                      const struct op_recur_set *op, const struct pace *pace)
 {
     int64_t on_time_ms = pace->now_ms - RECUR_ON_TIME_MS;
     bool missed = r->due_ms < on_time_ms;
+    const struct recur before = *r;
+    bool is_done = true;
     uint32_t cost = 1;
 
     if (r->due_ms > pace->now_ms) {
@@ -633,17 +652,25 @@ static uint32_t step(struct machine *m, struct queue *q, struct recur *r,
         cost += pace->every_ms != 0 ? 0 : (uint32_t)passed / 16;
         if (op->catch_up == CATCH_UP_ONE) {
             r->skipped--;
-            fire_one(m, q, r, op);
+            is_done = fire_one(m, q, r, op, before.due_ms);
         }
     } else {
         r->made_up = missed ? r->made_up + 1 : 0;
-        fire_one(m, q, r, op);
+        is_done = fire_one(m, q, r, op, r->due_ms);
         r->due_ms = pace_next(pace, r->due_ms);
     }
     cost += m->level >= 7 ? extra_cost(m, r, op) : 0;
+    if (!is_done) {
+        *r = before;
+        postpone(m, r,
+                 MIN(MAX(pace->now_ms - r->due_ms, RECUR_POSTPONED_MIN_MS), RECUR_POSTPONED_MS));
+        return cost;
+    }
     if (op->count != 0 && r->fired >= op->count) {
         r->due_ms = 0;
     }
+    m->firings_skipped += r->skipped - before.skipped;
+    schedule(m, r, op);
     return cost;
 }
 
@@ -676,15 +703,6 @@ static bool first_due(struct machine *m, struct recur *r)
     return true;
 }
 
-/* The rule itself is not read, because it may be why its queue is frozen. */
-static void postpone(struct machine *m, struct recur *r)
-{
-    unfile_due(m, r);
-    r->postponed_ms = m->now_ms + RECUR_POSTPONED_MS;
-    recur_store(m, r);
-    file_due(m, r);
-}
-
 static uint32_t fire_due(struct machine *m, uint32_t budget)
 {
     uint32_t spent = 0;
@@ -704,7 +722,9 @@ static uint32_t fire_due(struct machine *m, uint32_t budget)
             continue;
         }
         if (queue_is_frozen(q)) {
-            postpone(m, &r);
+            /* The rule itself is not read, because it may be why its queue is frozen. */
+            unfile_due(m, &r);
+            postpone(m, &r, RECUR_POSTPONED_MS);
             spent++;
             continue;
         }
@@ -719,7 +739,6 @@ static uint32_t fire_due(struct machine *m, uint32_t budget)
         }
         unfile_due(m, &r);
         spent += step(m, q, &r, &op, &pace);
-        schedule(m, &r, &op);
         m->chain = machine_mix(m->chain, r.number ^ (uint64_t)r.due_ms);
         arena_reset(&m->arena);
     }
@@ -743,6 +762,11 @@ uint32_t recur_fire(struct machine *m, uint32_t budget)
     m->check_arena = m->arena;
     m->arena = applying;
     return spent;
+}
+
+uint64_t machine_firings_skipped(const struct machine *m)
+{
+    return m->firings_skipped;
 }
 
 /* ---- moving ---- */

@@ -13,7 +13,8 @@
  *     48  u64  id of the last message
  *     56  i64  from level 7 on, if its queue was frozen when it became due: the later time under
  *              which it stands in `due`. From level 9 on also the cluster time of a calendar's
- *              date, if the two differ (date_offset.h). Else 0
+ *              date, if the two differ (date_offset.h). From level 11 on also the time of the next
+ *              attempt at a firing that the queue has rejected. Else 0
  *
  * `rule`, key: number u64; value: the field map of the request that set it, its time
  *     zone compiled in it (zone.h).
@@ -33,8 +34,12 @@
 
 /* A firing that is later than this is missed, and catch_up says what becomes of it. */
 #define RECUR_ON_TIME_MS 60000
-/* How often a rule that is due looks whether its queue is still frozen. */
-#define RECUR_POSTPONED_MS 30000
+/* How often a rule that is due looks whether its queue is still frozen. After a rejected firing,
+ * it waits for as long as that is late, within these two bounds. */
+#define RECUR_POSTPONED_MS     30000
+#define RECUR_POSTPONED_MIN_MS 1000
+/* From this level on, a rejected firing stays due, and a message's send time is the planned one. */
+#define LEVEL_FIRINGS_KEPT 11U
 /* What a rule may take with its template. */
 #define RECUR_RULE_BYTES 65536u
 

@@ -400,8 +400,8 @@ static void until_and_count_end_a_rule(void **state)
     assert_int_equal(info(r)->due_ms, 0);
 }
 
-/* A queue that takes nothing: the firing is left out, the rule goes on. */
-static void full_queues_skip_firings(void **state)
+/* A queue that takes nothing: the firing stays due. */
+static void firings_wait_for_a_full_queue(void **state)
 {
     struct rig *r = *state;
     int64_t base = r->now_ms;
@@ -411,15 +411,15 @@ static void full_queues_skip_firings(void **state)
     at(r, base + 15000);
     assert_int_equal(ready(r), 1);
     assert_int_equal(info(r)->fired, 1);
-    assert_int_equal(info(r)->skipped, 2);
+    assert_int_equal(info(r)->skipped, 0);
     (void)rig_settle(r, "q", SETTLE_ACK, rig_receive(r, "q", 1)->messages[0].receipt,
                      -1);
     at(r, base + 20000);
-    assert_int_equal(ready(r), 1);
+    assert_int_equal(rig_receive(r, "q", 1)->messages[0].sent_at, base + 10000);
 }
 
 /* A queue that is paused takes firings no more than sends. */
-static void paused_queues_skip_firings(void **state)
+static void firings_wait_for_a_paused_queue(void **state)
 {
     struct rig *r = *state;
     struct op_request pause = {.op = OP_PAUSE};
@@ -433,9 +433,9 @@ static void paused_queues_skip_firings(void **state)
     at(r, base + 5000);
     at(r, base + 10000);
     assert_int_equal(ready(r), 0);
-    assert_int_equal(info(r)->skipped, 2);
+    assert_int_equal(info(r)->skipped, 0);
     at(r, base + 15000);
-    assert_int_equal(ready(r), 1);
+    assert_int_equal(ready(r), 3);
 }
 
 /* ---- calendars ---- */
@@ -720,8 +720,8 @@ int main(void)
         T(overlap_sees_this_queue_only),
         FROM_LEVEL(1, the_first_time_can_be_given),
         T(until_and_count_end_a_rule),
-        T(full_queues_skip_firings),
-        T(paused_queues_skip_firings),
+        T(firings_wait_for_a_full_queue),
+        T(firings_wait_for_a_paused_queue),
         T(calendar_follows_its_zone),
         T(bad_rules_are_refused),
         T(rules_are_listed_in_pages),

@@ -326,6 +326,44 @@ static void the_default_wait_of_a_new_queue_grows_to_an_hour(void **state)
     assert_int_equal(wait_after_many_failures(r, "new"), HOUR_MS);
 }
 
+static const struct op_recur_info *set_rule(struct rig *r, enum recur_catch_up catch_up)
+{
+    static struct op_reply reply;
+    struct op_send_entry job = {.body = slice_text("j")};
+    const struct op_request set = {.op = OP_RECUR_SET,
+                                   .recur_set = {.queue = slice_text("q"),
+                                                 .key = slice_text("report"),
+                                                 .template = &job,
+                                                 .every_ms = 24 * HOUR_MS,
+                                                 .catch_up = catch_up,
+                                                 .overlap = OVERLAP_ALLOW}};
+    const struct op_request list = {
+        .op = OP_RECUR_LIST, .recur_list = {.queue = slice_text("q"), .limit = 1}};
+
+    assert_int_equal(rig_apply(r, &set)->error.status, HF_OK);
+    reply = (struct op_reply){0};
+    machine_read(r->machine, &list, r->now_ms, &r->arena, &reply);
+    assert_int_equal(reply.recur_list.count, 1);
+    return reply.recur_list.recurs;
+}
+
+static void a_firing_waits_for_room_and_shows_its_planned_time(void **state)
+{
+    struct rig *r = *state;
+    const int64_t planned_ms = set_rule(r, CATCH_UP_ONE)->due_ms;
+    struct op_receive_reply *got;
+
+    assert_int_equal(rig_set(r, "q", "max_messages", 1), HF_OK);
+    put(r, NULL, "a");
+    pass(r, 24 * HOUR_MS + 1);
+    pass(r, HOUR_MS);
+    settle_next(r, SETTLE_ACK, -1);
+    pass(r, 30000);
+    assert_string_equal(take(r, 9, &got), is_old(r) ? "" : "j");
+    assert_true(is_old(r) || got->messages[0].sent_at == planned_ms);
+    assert_int_equal(machine_firings_skipped(r->machine), is_old(r) ? 1 : 0);
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -357,6 +395,8 @@ int main(void)
         TEST(a_tube_keeps_its_order),
         TEST(a_retry_behind_younger_messages_expires_on_time),
         AT_LEVEL(10, the_default_wait_of_a_new_queue_grows_to_an_hour),
+        TEST(a_firing_waits_for_room_and_shows_its_planned_time),
+        AT_LEVEL(10, a_firing_waits_for_room_and_shows_its_planned_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
