@@ -945,7 +945,7 @@ struct hf_recur {
     /* "second minute hour day month weekday", or as in a crontab; see docs/semantics.md. */
     const char *cron;
     const char *zone; /* of cron: "Europe/Berlin"; NULL = UTC */
-    int catch_up;     /* of firings that were missed; 0 = skip */
+    int catch_up;     /* of firings that were missed; 0 = one */
     int overlap;      /* while the message of the last firing is there; 0 = allow */
     int has_until;
     int64_t until_ms; /* no firing after it */

@@ -918,8 +918,7 @@ struct op_modify {
     /* length of the lease in ms; required for the kind `take`, and rejected with the
      * others; 0..LIMIT_LEASE_MAX_MS */
     struct optional_ms lease;
-    /* cancel only: also parked messages, and ready ones that were never delivered */
-    bool include_ready;
+    bool include_ready; /* cancel only: also parked and ready messages */
     /* cancel only: also leased messages; their receipts become stale. It implies
      * `include_returned` (CANCEL: also LEASED ones; their receipts become stale) */
     bool revoke;
@@ -976,7 +975,7 @@ struct op_cancel {
     /* all messages that were sent with this key; give this or `id`; 1..LIMIT_KEY
      * bytes */
     struct slice key;
-    bool include_ready; /* also cancel ready messages that were never delivered */
+    bool include_ready; /* also cancel ready messages */
     bool revoke; /* also cancel leased messages; their receipts become stale */
     /* fail with VersionMismatch unless the message has this version; 1..INT64_MAX */
     uint64_t if_version;
@@ -1317,7 +1316,8 @@ struct op_recur_set {
     /* with `zone`: the zone's rules. The node fills this in, and ignores a client's
      * value; 0..LIMIT_ZONE_DATA bytes */
     struct slice zone_data;
-    /* what to do about missed firings: 1 skip, 2 one, 3 all; 1..3; default 1 */
+    /* what to do about missed firings: 1 skip, 2 one, 3 all; absent = one, or skip
+     * below cluster level 11; 1..3 */
     enum recur_catch_up catch_up;
     /* what to do while the previous message exists: 1 allow, 2 skip; 1..2; default 1 */
     enum recur_overlap overlap;
@@ -1796,8 +1796,8 @@ struct op_retrying_list {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
-    /* then also the ready messages that have failed. One that becomes ready between
-     * two pages may be listed twice */
+    /* then also the ready messages that have failed, as always from cluster level 11
+     * on. One that becomes ready between two pages may be listed twice */
     bool include_ready;
 };
 
@@ -1817,8 +1817,8 @@ struct op_retrying_change {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
-    /* park only: also the ready messages that have failed. All ready ones are
-     * searched */
+    /* park only: also the ready messages that have failed. From cluster level 11 on,
+     * a park or delete always takes those */
     bool include_ready;
 };
 
@@ -2362,7 +2362,9 @@ struct op_message {
     /* only in a message that was received: this is its last attempt, because one
      * more failure reaches `max_failures` */
     bool last_try;
-    int64_t sent_at; /* Unix ms when it was stored */
+    /* Unix ms when it was stored; for a firing of a recurring rule, when that was
+     * planned */
+    int64_t sent_at;
     int64_t first_received_at; /* Unix ms of the first delivery; 0 or absent = never */
     /* Unix ms when the lease ends or the message is due; 0 or absent if it is ready */
     int64_t next_visible_at;

@@ -127,7 +127,7 @@ int op_encode_fields_shifted(const struct op_request *request, int64_t by_ms,
  * another type, or is missing. HF_E_MEMORY_LOW: the arena is full. After these the
  * connection goes on: the frame was whole. Absent fields have their defaults: receive
  * max 1, limit LIMIT_LIST_DEFAULT, peek state READY, kick count 1 unless it has an id,
- * recur catch_up SKIP and overlap ALLOW.
+ * recur overlap ALLOW.
  * A field whose value is nil is absent. In a send of several entries one bad entry
  * refuses the request: what depends on the queue (its max_message_bytes, its max_delay)
  * is not known here and is answered per entry by the state machine. `fields`, if not

@@ -1084,7 +1084,7 @@ static const struct field op_modify_fields[] = {
      .meaning = "the new priority; required for the kind `priority`, and rejected with the others"},
     {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_modify, include_ready), .high = 1,
-     .meaning = "cancel only: also parked messages, and ready ones that were never delivered"},
+     .meaning = "cancel only: also parked and ready messages"},
     {.number = FIELD_REVOKE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_modify, revoke), .high = 1,
      .meaning = "cancel only: also leased messages; their receipts become stale. It implies `include_returned`"},
@@ -1204,7 +1204,7 @@ static const struct field op_cancel_fields[] = {
      .meaning = "all messages that were sent with this key; give this or `id`"},
     {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_cancel, include_ready), .high = 1,
-     .meaning = "also cancel ready messages that were never delivered"},
+     .meaning = "also cancel ready messages"},
     {.number = FIELD_REVOKE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_cancel, revoke), .high = 1,
      .meaning = "also cancel leased messages; their receipts become stale"},
@@ -2020,8 +2020,8 @@ static const struct field op_recur_set_fields[] = {
      .meaning = "with `zone`: the zone's rules. The node fills this in, and ignores a client's value"},
     {.number = FIELD_CATCH_UP, .kind = KIND_U32,
      .offset = offsetof(struct op_recur_set, catch_up), .low = 1, .high = 3,
-     .absent = 1, .words = "skip|one|all", .enumeration = &recur_catch_up_names,
-     .meaning = "what to do about missed firings: 1 skip, 2 one, 3 all"},
+     .words = "skip|one|all", .enumeration = &recur_catch_up_names,
+     .meaning = "what to do about missed firings: 1 skip, 2 one, 3 all; absent = one, or skip below cluster level 11"},
     {.number = FIELD_OVERLAP, .kind = KIND_U32,
      .offset = offsetof(struct op_recur_set, overlap), .low = 1, .high = 2,
      .absent = 1, .words = "allow|skip", .enumeration = &recur_overlap_names,
@@ -2046,7 +2046,7 @@ static uint64_t op_recur_set_present(const void *base)
            (uint64_t)(r->cron.data != NULL) << 4 |
            (uint64_t)(r->zone.data != NULL) << 5 |
            (uint64_t)(r->zone_data.data != NULL) << 6 |
-           (uint64_t)(r->catch_up != 1) << 7 |
+           (uint64_t)(r->catch_up != 0) << 7 |
            (uint64_t)(r->overlap != 1) << 8 |
            (uint64_t)(r->until.set) << 9 |
            (uint64_t)(r->count != 0) << 10;
@@ -3307,7 +3307,7 @@ static const struct field op_retrying_list_fields[] = {
      .meaning = "only those of this group"},
     {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_retrying_list, include_ready), .high = 1,
-     .meaning = "then also the ready messages that have failed. One that becomes ready between two pages may be listed twice"},
+     .meaning = "then also the ready messages that have failed, as always from cluster level 11 on. One that becomes ready between two pages may be listed twice"},
 };
 
 static uint64_t op_retrying_list_present(const void *base)
@@ -3369,7 +3369,7 @@ static const struct field op_retrying_change_fields[] = {
      .high = LIMIT_GROUP, .meaning = "only those of this group"},
     {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_retrying_change, include_ready), .high = 1,
-     .meaning = "park only: also the ready messages that have failed. All ready ones are searched"},
+     .meaning = "park only: also the ready messages that have failed. From cluster level 11 on, a park or delete always takes those"},
 };
 
 static uint64_t op_retrying_change_present(const void *base)
@@ -4932,7 +4932,8 @@ static const struct field op_message_fields[] = {
      .meaning = "only in a message that was received: this is its last attempt, because one more failure reaches `max_failures`"},
     {.number = FIELD_SENT_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_message, sent_at), .low = INT64_MIN,
-     .high = INT64_MAX, .meaning = "Unix ms when it was stored"},
+     .high = INT64_MAX,
+     .meaning = "Unix ms when it was stored; for a firing of a recurring rule, when that was planned"},
     {.number = FIELD_FIRST_RECEIVED_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_message, first_received_at), .low = INT64_MIN,
      .high = INT64_MAX,
@@ -7354,7 +7355,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_REDRIVE_CONTROL] = RECORD(op_redrive_control, 0x3U),
     [OP_REDRIVE_LIST] = RECORD(op_redrive_list, 0x0U),
     [OP_TOPIC_LABEL] = RECORD(op_topic_label, 0x5U),
-    [OP_RECUR_SET] = RECORD(op_recur_set, 0x187U),
+    [OP_RECUR_SET] = RECORD(op_recur_set, 0x107U),
     [OP_RECUR_REMOVE] = RECORD(op_recur_remove, 0x3U),
     [OP_RECUR_LIST] = RECORD(op_recur_list, 0x5U),
     [OP_POLICY_SET] = RECORD(op_policy_set, 0x3U),

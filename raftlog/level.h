@@ -163,6 +163,7 @@
  *      a retry takes its place by the time at which it is ready again (lease/requeue.h)
  *      the default of `retry_max` is an hour (a minute before)
  *      a firing that a paused or full queue rejects stays due; its send time is the planned one
+ *      a RECUR_SET without `catch_up` means one (skip before)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -154,9 +154,9 @@ static json_t *canonical(struct definitions *d, const char *queue,
     if (!slice_equal(r->zone, slice_text("UTC"))) {
         json_object_set_new(rule, "zone", text_or_nothing(r->zone));
     }
-    if (r->catch_up != CATCH_UP_SKIP) {
+    if (r->catch_up == CATCH_UP_SKIP || r->catch_up == CATCH_UP_ALL) {
         json_object_set_new(rule, "catch_up",
-                            json_string(r->catch_up == CATCH_UP_ONE ? "one" : "all"));
+                            json_string(r->catch_up == CATCH_UP_SKIP ? "skip" : "all"));
     }
     if (r->overlap == OVERLAP_SKIP) {
         json_object_set_new(rule, "overlap", json_string("skip"));

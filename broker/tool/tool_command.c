@@ -477,7 +477,7 @@ static const struct tool_flag recur_set_flags[] = {
     {"zone", "ZONE", false, "time zone for --cron, such as Europe/Berlin (default: UTC)"},
     {"catch-up", "MODE", false,
      "how many of the runs that were missed during an outage to send: skip (none), "
-     "one or all (default: skip)"},
+     "one or all (default: one)"},
     {"overlap", "MODE", false,
      "whether to send while the previous message is still in the queue: allow or "
      "skip (default: allow)"},

@@ -45,8 +45,7 @@ int hf_recur_set(struct hf_client *c, const char *queue, const struct hf_recur *
     op->every_ms = recur->every_ms;
     op->cron = text_or_none(recur->cron);
     op->zone = text_or_none(recur->zone);
-    op->catch_up =
-        recur->catch_up != 0 ? (enum recur_catch_up)recur->catch_up : CATCH_UP_SKIP;
+    op->catch_up = (enum recur_catch_up)recur->catch_up;
     op->overlap =
         recur->overlap != 0 ? (enum recur_overlap)recur->overlap : OVERLAP_ALLOW;
     op->until = client_optional(recur->has_until, recur->until_ms);

@@ -199,7 +199,7 @@ class Apply(Case):
         tool("recur set q hourly x --every 1h")
         tool("receive q --wait 20s")
         before = rows("recur list q")
-        once = rule(every=1000, count=1, catch_up="skip", template={"body": "x", "attributes": {"a": 2, "b": 1}})
+        once = rule(every=1000, count=1, catch_up="one", template={"body": "x", "attributes": {"a": 2, "b": 1}})
         self.assertEqual(changes({"recurring": [once, rule(key="hourly", every="60m")]}), [])
         self.assertEqual([rows("recur list q"), before[1]["fired"]], [before, 1])
 

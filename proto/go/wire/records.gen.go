@@ -1652,7 +1652,7 @@ type ModifyRequest struct {
 	Delay *time.Duration
 	// Priority: the new priority; required for the kind priority, and rejected with the others.
 	Priority uint32
-	// IncludeReady: cancel only: also parked messages, and ready ones that were never delivered.
+	// IncludeReady: cancel only: also parked and ready messages.
 	IncludeReady bool
 	// Revoke: cancel only: also leased messages; their receipts become stale. It implies include_returned.
 	Revoke bool
@@ -1889,7 +1889,7 @@ type Cancel struct {
 	ID *ID
 	// Key: all messages that were sent with this key; give this or id.
 	Key string
-	// IncludeReady: also cancel ready messages that were never delivered.
+	// IncludeReady: also cancel ready messages.
 	IncludeReady bool
 	// Revoke: also cancel leased messages; their receipts become stale.
 	Revoke bool
@@ -3260,7 +3260,7 @@ type RecurSetRequest struct {
 	Zone string
 	// ZoneData: with zone: the zone's rules. The node fills this in, and ignores a client's value.
 	ZoneData []byte
-	// CatchUp: what to do about missed firings: 1 skip, 2 one, 3 all. Default: 1.
+	// CatchUp: what to do about missed firings: 1 skip, 2 one, 3 all; absent = one, or skip below cluster level 11.
 	CatchUp RecurCatchUp
 	// Overlap: what to do while the previous message exists: 1 allow, 2 skip. Default: 1.
 	Overlap RecurOverlap
@@ -5395,8 +5395,8 @@ type RetryingListRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
-	// IncludeReady: then also the ready messages that have failed. One that becomes ready between two pages may be
-	// listed twice.
+	// IncludeReady: then also the ready messages that have failed, as always from cluster level 11 on. One that
+	// becomes ready between two pages may be listed twice.
 	IncludeReady bool
 }
 
@@ -5502,7 +5502,8 @@ type RetryingChangeRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
-	// IncludeReady: park only: also the ready messages that have failed. All ready ones are searched.
+	// IncludeReady: park only: also the ready messages that have failed. From cluster level 11 on, a park or delete
+	// always takes those.
 	IncludeReady bool
 }
 
@@ -8304,7 +8305,7 @@ type Message struct {
 	// LastTry: only in a message that was received: this is its last attempt, because one more failure reaches
 	// max_failures.
 	LastTry bool
-	// SentAt: Unix ms when it was stored.
+	// SentAt: Unix ms when it was stored; for a firing of a recurring rule, when that was planned.
 	SentAt time.Time
 	// FirstReceivedAt: Unix ms of the first delivery; 0 or absent = never.
 	FirstReceivedAt time.Time

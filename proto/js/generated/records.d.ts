@@ -505,7 +505,7 @@ export interface ModifyInput {
   delay?: Duration;
   /** the new priority; required for the kind `priority`, and rejected with the others */
   priority?: number | bigint;
-  /** cancel only: also parked messages, and ready ones that were never delivered */
+  /** cancel only: also parked and ready messages */
   includeReady?: boolean;
   /** cancel only: also leased messages; their receipts become stale. It implies `include_returned` */
   revoke?: boolean;
@@ -557,7 +557,7 @@ export interface CancelInput {
   id?: string;
   /** all messages that were sent with this key; give this or `id` */
   key?: string;
-  /** also cancel ready messages that were never delivered */
+  /** also cancel ready messages */
   includeReady?: boolean;
   /** also cancel leased messages; their receipts become stale */
   revoke?: boolean;
@@ -854,7 +854,10 @@ export interface RecurSetInput {
   zone?: string;
   /** with `zone`: the zone's rules. The node fills this in, and ignores a client's value */
   zoneData?: Uint8Array;
-  /** what to do about missed firings: 1 skip, 2 one, 3 all (see `RecurCatchUp`) */
+  /**
+   * what to do about missed firings: 1 skip, 2 one, 3 all; absent = one, or skip below cluster level 11 (see
+   * `RecurCatchUp`)
+   */
   catchUp?: number | bigint;
   /** what to do while the previous message exists: 1 allow, 2 skip (see `RecurOverlap`) */
   overlap?: number | bigint;
@@ -1364,7 +1367,10 @@ export interface RetryingListInput {
   key?: string;
   /** only those of this group */
   group?: string;
-  /** then also the ready messages that have failed. One that becomes ready between two pages may be listed twice */
+  /**
+   * then also the ready messages that have failed, as always from cluster level 11 on. One that becomes ready
+   * between two pages may be listed twice
+   */
   includeReady?: boolean;
 }
 
@@ -1391,7 +1397,10 @@ export interface RetryingChangeInput {
   key?: string;
   /** only those of this group */
   group?: string;
-  /** park only: also the ready messages that have failed. All ready ones are searched */
+  /**
+   * park only: also the ready messages that have failed. From cluster level 11 on, a park or delete always takes
+   * those
+   */
   includeReady?: boolean;
 }
 
@@ -2071,7 +2080,7 @@ export interface Message {
   retry: boolean;
   /** only in a message that was received: this is its last attempt, because one more failure reaches `max_failures` */
   lastTry: boolean;
-  /** Unix ms when it was stored */
+  /** Unix ms when it was stored; for a firing of a recurring rule, when that was planned */
   sentAt?: Date;
   /** Unix ms of the first delivery; 0 or absent = never */
   firstReceivedAt?: Date;

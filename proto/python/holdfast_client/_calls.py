@@ -242,7 +242,7 @@ def recur(
     every: Duration | None = None,
     cron: str | None = None,
     zone: str | None = None,
-    catch_up: Literal["skip", "one", "all"] = "skip",
+    catch_up: Literal["skip", "one", "all"] = "one",
     overlap: Literal["allow", "skip"] = "allow",
     until: datetime | None = None,
     count: int | None = None,

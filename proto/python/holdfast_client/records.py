@@ -580,7 +580,7 @@ class Cancel:
     key: str | None = None
     """all messages that were sent with this key; give this or `id`"""
     include_ready: bool | None = None
-    """also cancel ready messages that were never delivered"""
+    """also cancel ready messages"""
     revoke: bool | None = None
     """also cancel leased messages; their receipts become stale"""
     if_version: int | None = None
@@ -1528,7 +1528,7 @@ class Message:
     last_try: bool
     """only in a message that was received: this is its last attempt, because one more failure reaches `max_failures`"""
     sent_at: datetime | None
-    """Unix ms when it was stored"""
+    """Unix ms when it was stored; for a firing of a recurring rule, when that was planned"""
     first_received_at: datetime | None
     """Unix ms of the first delivery; 0 or absent = never"""
     next_visible_at: datetime | None

@@ -201,7 +201,19 @@ static int rule_load(struct machine *m, uint64_t number, struct arena *arena,
         store_fail(m->store, HF_E_CORRUPT);
     }
     *op = request.recur_set;
+    op->catch_up = op->catch_up != 0 ? op->catch_up : CATCH_UP_SKIP;
     return rc;
+}
+
+/* Write a rule as it is stored. Every release reads an absent `catch_up` there as skip. */
+static int rule_encode(const struct op_recur_set *op, struct op_buffer *fields)
+{
+    struct op_request request = {.op = OP_RECUR_SET, .recur_set = *op};
+
+    if (op->catch_up == CATCH_UP_SKIP) {
+        request.recur_set.catch_up = 0;
+    }
+    return op_encode_fields(&request, fields);
 }
 
 /* ---- when ---- */
@@ -429,12 +441,12 @@ static void take_over(struct machine *m, const struct recur *old, struct recur *
     }
 }
 
-void apply_recur_set(struct machine *m, const struct apply *a)
+/* `fields` is the rule as it is to be stored. */
+static void set_rule(struct machine *m, const struct apply *a, struct slice fields)
 {
     const struct op_recur_set *op = &a->request->recur_set;
     struct op_recur_set_reply *out = &a->reply->recur_set;
     struct op_error *error = &a->reply->error;
-    struct slice fields = a->command->body;
     struct recur old;
     struct recur r = {.key_len = (uint8_t)op->key.len};
     struct charge more;
@@ -480,6 +492,28 @@ void apply_recur_set(struct machine *m, const struct apply *a)
     schedule(m, &r, op);
     out->due_ms = next_firing_ms(m, &r, op);
     m->chain = machine_mix(m->chain, r.number ^ (uint64_t)r.due_ms);
+}
+
+void apply_recur_set(struct machine *m, const struct apply *a)
+{
+    struct op_recur_set op = a->request->recur_set;
+    struct op_buffer fields = {0};
+    int rc;
+
+    if (m->level < LEVEL_FIRINGS_KEPT) {
+        set_rule(m, a, a->command->body);
+        return;
+    }
+    op.catch_up = op.catch_up != 0 ? op.catch_up : CATCH_UP_ONE;
+    rc = rule_encode(&op, &fields);
+    if (rc == HF_OK) {
+        set_rule(m, a, slice_of(fields.data, fields.len));
+    } else if (rc == HF_E_MEMORY_LOW) {
+        store_fail(m->store, rc);
+    } else {
+        (void)refuse(&m->arena, &a->reply->error, rc, "template", "the rule cannot be stored");
+    }
+    op_buffer_done(&fields);
 }
 
 int check_recur_remove(struct machine *m, const struct op_recur_remove *op,
@@ -824,7 +858,7 @@ static int bring(struct machine *m, const struct queue *q, struct queue *to,
         return rc;
     }
     request.recur_set.queue = slice_of(to->name, to->name_len);
-    rc = op_encode_fields(&request, &fields);
+    rc = rule_encode(&request.recur_set, &fields);
     if (rc == HF_OK) {
         unfile_due(m, &r);
         (void)store_delete(m->store, TREE_RECUR, recur_key(at, r.queue, key));

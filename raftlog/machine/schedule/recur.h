@@ -17,7 +17,8 @@
  *              attempt at a firing that the queue has rejected. Else 0
  *
  * `rule`, key: number u64; value: the field map of the request that set it, its time
- *     zone compiled in it (zone.h).
+ *     zone compiled in it (zone.h). An absent `catch_up` means skip here, so from level 11 on
+ *     the default of a request is written out.
  * `due`, queue 0, lane SCHEDULED, key: due, number; value: queue u32, key of the rule.
  *
  * A rule is fired by FIRE of queue 0. Its next firing is reckoned when one is made,

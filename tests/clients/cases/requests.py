@@ -77,7 +77,7 @@ DIFFERENCES = [
     ("stats", "c", {"limit": 1}, "hf_stats also lists queues, so its caller gives a limit."),
     ("status of a bundle", "c", {"limit": None}, "hf_bundle_show also returns the first ten parts."),
     ("handler: forward", "c", settle(ACK), "A consumer does not see hf_tx, so its owner settles the message as well."),
-    ("recur", "python asyncio", {"catch_up": 1, "overlap": 1}, "Its arguments default to the protocol's defaults."),
+    ("recur", "python asyncio", {"catch_up": 2, "overlap": 1}, "Its arguments default to the protocol's defaults."),
     ("open a bundle", "python asyncio java", {"on_dead": 1}, "Their option defaults to the protocol's default."),
 ]
 

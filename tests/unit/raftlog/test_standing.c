@@ -364,6 +364,28 @@ static void a_firing_waits_for_room_and_shows_its_planned_time(void **state)
     assert_int_equal(machine_firings_skipped(r->machine), is_old(r) ? 1 : 0);
 }
 
+static void a_new_rule_fires_once_for_what_it_has_missed(void **state)
+{
+    struct rig *r = *state;
+
+    (void)set_rule(r, 0);
+    pass(r, 73 * HOUR_MS);
+    assert_string_equal(take(r, 9, NULL), is_old(r) ? "" : "j");
+    assert_int_equal(machine_firings_skipped(r->machine), is_old(r) ? 3 : 2);
+}
+
+static void a_stored_rule_keeps_skipping(void **state)
+{
+    struct rig *r = *state;
+
+    (void)set_rule(r, 0);
+    rig_cross(r, 11);
+    pass(r, 73 * HOUR_MS);
+    assert_string_equal(take(r, 9, NULL), "");
+    assert_int_equal(set_rule(r, CATCH_UP_SKIP)->skipped, 3); /* It is the same rule. */
+    assert_int_equal(set_rule(r, 0)->catch_up, CATCH_UP_ONE);
+}
+
 int main(void)
 {
 #define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -397,6 +419,9 @@ int main(void)
         AT_LEVEL(10, the_default_wait_of_a_new_queue_grows_to_an_hour),
         TEST(a_firing_waits_for_room_and_shows_its_planned_time),
         AT_LEVEL(10, a_firing_waits_for_room_and_shows_its_planned_time),
+        TEST(a_new_rule_fires_once_for_what_it_has_missed),
+        AT_LEVEL(10, a_new_rule_fires_once_for_what_it_has_missed),
+        AT_LEVEL(10, a_stored_rule_keeps_skipping),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -32,7 +32,7 @@ function add(queue) {
       {
         name: "catch_up",
         label: "Runs that are missed during an outage",
-        choices: { skip: "skip them", one: "send one message", all: "send a message for each" },
+        choices: { one: "send one message", skip: "skip them", all: "send a message for each" },
       },
       {
         name: "overlap",

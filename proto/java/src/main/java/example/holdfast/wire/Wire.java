@@ -2925,7 +2925,7 @@ public final class Wire {
         public ModifyRequest priority(long value) { priority = value; return this; }
 
         Boolean includeReady;
-        /** Cancel only: also parked messages, and ready ones that were never delivered. */
+        /** Cancel only: also parked and ready messages. */
         public boolean includeReady() { return includeReady == null ? false : includeReady; }
         public ModifyRequest includeReady(boolean value) { includeReady = value; return this; }
 
@@ -3139,7 +3139,7 @@ public final class Wire {
         public Cancel key(String value) { key = value; return this; }
 
         Boolean includeReady;
-        /** Also cancel ready messages that were never delivered. */
+        /** Also cancel ready messages. */
         public boolean includeReady() { return includeReady == null ? false : includeReady; }
         public Cancel includeReady(boolean value) { includeReady = value; return this; }
 
@@ -4557,8 +4557,8 @@ public final class Wire {
         public RecurSetRequest zoneData(byte[] value) { zoneData = value; return this; }
 
         Long catchUp;
-        /** What to do about missed firings: 1 skip, 2 one, 3 all. */
-        public RecurCatchUp catchUp() { return RecurCatchUp.of(catchUp == null ? 1L : catchUp); }
+        /** What to do about missed firings: 1 skip, 2 one, 3 all; absent = one, or skip below cluster level 11. */
+        public RecurCatchUp catchUp() { return RecurCatchUp.of(catchUp == null ? 0 : catchUp); }
         public RecurSetRequest catchUp(RecurCatchUp value) { catchUp = value.number(); return this; }
 
         Long overlap;
@@ -6707,8 +6707,8 @@ public final class Wire {
 
         Boolean includeReady;
         /**
-         * Then also the ready messages that have failed. One that becomes ready between two pages may be listed
-         * twice.
+         * Then also the ready messages that have failed, as always from cluster level 11 on. One that becomes
+         * ready between two pages may be listed twice.
          */
         public boolean includeReady() { return includeReady == null ? false : includeReady; }
         public RetryingListRequest includeReady(boolean value) { includeReady = value; return this; }
@@ -6812,7 +6812,10 @@ public final class Wire {
         public RetryingChangeRequest group(String value) { group = value; return this; }
 
         Boolean includeReady;
-        /** Park only: also the ready messages that have failed. All ready ones are searched. */
+        /**
+         * Park only: also the ready messages that have failed. From cluster level 11 on, a park or delete always
+         * takes those.
+         */
         public boolean includeReady() { return includeReady == null ? false : includeReady; }
         public RetryingChangeRequest includeReady(boolean value) { includeReady = value; return this; }
 
@@ -9328,7 +9331,7 @@ public final class Wire {
         public Message lastTry(boolean value) { lastTry = value; return this; }
 
         Instant sentAt;
-        /** Unix ms when it was stored. Null if absent. */
+        /** Unix ms when it was stored; for a firing of a recurring rule, when that was planned. Null if absent. */
         public Instant sentAt() { return sentAt; }
         public Message sentAt(Instant value) { sentAt = value; return this; }
 
