@@ -326,10 +326,6 @@ static const struct tool_flag explain_flags[] = {
 #define RETRYING_FLAG                                                                  \
     {"retrying", NULL, false, "the messages that wait for a retry, instead of the dead letters"}
 
-#define INCLUDE_READY_FLAG                                                             \
-    {"include-ready", NULL, false, "like --retrying, but also the ready messages that " \
-                                   "have failed, because their retry is due"}
-
 #define TASK_FLAG                                                                      \
     {"task", "NAME", false, "only the Celery or Django tasks with this name; the "     \
                             "module can be left out, and * matches any text"}
@@ -341,7 +337,6 @@ static const struct tool_flag explain_flags[] = {
 
 static const struct tool_flag failed_list_flags[] = {
     RETRYING_FLAG,
-    INCLUDE_READY_FLAG,
     ERROR_FLAG,
     TASK_FLAG,
     NARROWING_FLAGS,
@@ -363,7 +358,6 @@ static const struct tool_flag failed_retry_flags[] = {
 
 static const struct tool_flag failed_park_flags[] = {
     RETRYING_FLAG,
-    INCLUDE_READY_FLAG,
     ERROR_FLAG,
     TASK_FLAG,
     NARROWING_FLAGS,
@@ -970,8 +964,8 @@ const struct tool_command tool_commands[] = {
      failed_retry_flags, tool_failed_retry},
     {"failed park", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "park messages that wait for a retry",
      "The messages stay in QUEUE as dead letters, until 'failed retry' or 'failed delete'. Select "
-     "them as for 'failed retry'; --retrying is implied. A message whose retry is due "
-     "is ready, even while the queue is paused, so it is parked only with --include-ready.",
+     "them as for 'failed retry'; --retrying is implied. An ordered group waits for its parked "
+     "message.",
      failed_park_flags, tool_failed_park},
     {"failed delete", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "delete dead letters or waiting retries",
      "Select the messages as for 'failed retry'. Exits with 1 if the flags match "

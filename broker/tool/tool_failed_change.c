@@ -42,7 +42,7 @@ static struct op_request request_of(const struct selection *s,
         return (struct op_request){
             .op = OP_RETRYING_CHANGE,
             .retrying_change = {FIELDS, .kind = action,
-                                .include_ready = s->include_ready}};
+                                .include_ready = action == RETRYING_PARK}};
     }
     return action == RETRYING_RETRY
                ? (struct op_request){.op = OP_FAILED_RETRY, .failed_retry = {FIELDS}}
@@ -86,9 +86,7 @@ static int change_step(struct change *c, struct op_failed_entry *entries,
                        uint32_t count)
 {
     struct tool *t = c->selection.t;
-    const struct selection by_id = {.t = t,
-                                    .retrying = c->selection.retrying,
-                                    .include_ready = c->selection.include_ready};
+    const struct selection by_id = {.t = t, .retrying = c->selection.retrying};
     const struct op_request request = request_of(&by_id, c->action, entries, count);
     struct client_answer *answer = NULL;
     struct op_failed_reply page;
@@ -190,7 +188,7 @@ static int compare_ids(const void *left, const void *right)
     return (a->id.low > b->id.low) - (a->id.low < b->id.low);
 }
 
-/* With --include-ready, a message that has just become ready is listed twice. Returns the new count. */
+/* A retry that has just become ready is listed twice. Returns the new count. */
 static size_t remove_duplicates(struct op_failed_entry *entries, size_t count)
 {
     size_t kept = 0;
@@ -230,7 +228,7 @@ static int change_by_ids(struct change *c)
         struct op_failed_entry *entries = (void *)bytes;
         size_t count = size / sizeof *entries;
 
-        if (c->selection.include_ready && t->word_count == 1) {
+        if (c->selection.retrying && t->word_count == 1) {
             count = remove_duplicates(entries, count);
         }
         rc = change_entries(c, entries, count);

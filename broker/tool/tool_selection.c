@@ -24,12 +24,10 @@ static bool read_name(struct tool *t, const char *flag, size_t longest,
 int selection_read(struct tool *t, struct selection *s)
 {
     const char *error = tool_flag(t, "error");
-    const bool include_ready = tool_flag(t, "include-ready") != NULL;
 
     *s = (struct selection){
         .t = t,
-        .retrying = include_ready || tool_flag(t, "retrying") != NULL,
-        .include_ready = include_ready,
+        .retrying = tool_flag(t, "retrying") != NULL,
         .all = tool_flag(t, "all") != NULL,
         .task = tool_flag(t, "task"),
     };
@@ -91,8 +89,7 @@ struct op_request selection_list_request(const struct selection *s, bool by_erro
     .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
     return s->retrying
                ? (struct op_request){.op = OP_RETRYING_LIST,
-                                     .retrying_list = {FIELDS, .include_ready =
-                                                                   s->include_ready}}
+                                     .retrying_list = {FIELDS, .include_ready = true}}
                : (struct op_request){.op = OP_FAILED_LIST, .failed_list = {FIELDS}};
 #undef FIELDS
 }
@@ -123,36 +120,19 @@ static void hint_beyond_dead_letters(const struct tool *t,
     }
 }
 
-/* Retries keep becoming due during a pause, so most of them may be ready by now. */
-static void hint_beyond_retries(const struct tool *t, const struct op_queue_info *queue)
-{
-    if ((queue->paused & PAUSE_RECEIVE) != 0 && queue->ready > 0) {
-        format_print(
-            stderr,
-            "holdfast: %s: %s also has ready messages (%" PRIu64
-            "), whose retry may be due: 'failed list' and 'failed park' select "
-            "those with --include-ready\n",
-            t->command->name, t->words[0], queue->ready);
-    }
-}
-
 int selection_hint_at_others(struct selection *s)
 {
     const struct op_request request = {.op = OP_QUEUE_SHOW,
                                        .queue_show.queue = slice_text(s->t->words[0])};
     struct client_answer *answer = NULL;
-    int rc = tool_ask(s->t, &request, NULL, &answer);
+    const int rc = s->retrying ? TOOL_DONE : tool_ask(s->t, &request, NULL, &answer);
 
-    if (rc != TOOL_DONE) {
+    if (s->retrying || rc != TOOL_DONE) {
         return rc;
     }
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
     for (uint32_t i = 0; i < answer->reply.queue_list.count; i++) {
-        if (!s->retrying) {
-            hint_beyond_dead_letters(s->t, &answer->reply.queue_list.queues[i]);
-        } else if (!s->include_ready) {
-            hint_beyond_retries(s->t, &answer->reply.queue_list.queues[i]);
-        }
+        hint_beyond_dead_letters(s->t, &answer->reply.queue_list.queues[i]);
     }
     client_answer_free(answer);
     return TOOL_DONE;

@@ -14,7 +14,6 @@ struct selection {
     struct tool *t;
     bool
         retrying; /* The messages that wait for a retry, instead of the dead letters. */
-    bool include_ready; /* With `retrying`: also those whose retry is due. */
     bool all;
     bool partial; /* `error` may be a part of a message's error. */
     const char *task;

@@ -65,7 +65,7 @@ class Failed(unittest.TestCase):
         self.assertEqual(errors(q), {"timeout": 1})
         receipts = [m["receipt"] for m in root("RECEIVE", queues=[q.name], max=10)["messages"]]
         q.call("SETTLE", kind="fail", entries=[{"receipt": one, "delay": 0} for one in receipts])
-        self.assertEqual(cli("failed", "park", q.name, "--task", "shop.*", "--include-ready"), "10 parked\n")
+        self.assertEqual(cli("failed", "park", q.name, "--task", "shop.*"), "10 parked\n")
 
     def test_a_shared_queue_is_told_apart(self):
         q = self.q
@@ -140,7 +140,7 @@ class Failed(unittest.TestCase):
         listed = [(m["tag"], m["state"]) for m in q.call("RETRYING_LIST")["messages"]]
         self.assertEqual(listed, [("other", 3), ("new", 1), ("new", 1)])  # scheduled, and ready
 
-    def test_retries_that_are_due_are_listed_and_parked_on_request(self):
+    def test_retries_that_are_due_are_listed_and_parked_too(self):
         q = self.q
         q.send()
         q.settle("fail", reason="timeout", delay="1h")
@@ -149,12 +149,9 @@ class Failed(unittest.TestCase):
         self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--tag", "due"), "1 retried\n")
         q.send()
         cli("queue", "pause", q.name, "--mode", "receive")
-        self.assertEqual([row["count"] for row in lines("failed", "list", q.name, "--include-ready")], [2])
+        self.assertEqual([row["count"] for row in lines("failed", "list", q.name, "--retrying")], [2])
         done = holdfast("failed", "park", q.name, "--all")
-        self.assertEqual((done.returncode, done.stdout), (0, "1 parked\n"))
-        self.assertRegex(done.stderr, r"ready messages \(2\).*--include-ready")
-        done = holdfast("failed", "park", q.name, "--all", "--include-ready")
-        self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "1 parked\n", ""))
+        self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "2 parked\n", ""))
         self.assertEqual((errors(q), q.stats()["ready"]), ({"timeout": 2}, 1))
 
     def test_a_redrive_names_the_parked_messages_that_it_leaves(self):

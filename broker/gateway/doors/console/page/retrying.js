@@ -26,17 +26,8 @@ function parkButton(queue, which, what, noun) {
     ask({
       title: `Park ${what}?`,
       text: "They are not retried any more. They stay in this queue as dead letters, until you retry or delete them.",
-      fields: [
-        {
-          name: "include_ready",
-          type: "checkbox",
-          label: "Also those whose retry is due",
-          hint: "They count as ready, and are not listed here.",
-          value: mayHaveDueRetries(queue),
-        },
-      ],
       action: "Park",
-      act: ({ include_ready }) => change(queue, "park", { ...which, include_ready }),
+      act: () => change(queue, "park", { ...which, include_ready: true }),
     });
   return button(`Park ${noun}`, park);
 }
@@ -79,7 +70,7 @@ export async function retrying(queue, view) {
   const mayChange = may("manage", name) && !view.task;
   const manages = errors && mayChange;
   const onlyDue = mayChange && !queue.retrying && mayHaveDueRetries(queue) && !narrowing && !view.error;
-  const all = `all messages of ${name} that wait for a retry (${count(queue.retrying)})`;
+  const all = `all messages of ${name} that wait for a retry (${count(queue.retrying)}), and those whose retry is due`;
   return [
     errors && groupTable(errors, view, "message", manages && ((...group) => buttons(queue, ...group, "these"))),
     manages &&
