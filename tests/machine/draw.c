@@ -580,9 +580,9 @@ static void draw_reclaim(struct episode *e, struct op_request *q)
     }
 }
 
-/* A queue of before level 2 is asked for again with what was the default then. */
-static void draw_old_retention(const struct episode *e, struct slice name,
-                               struct model_config *config)
+/* A queue of an earlier level is asked for again with what were the defaults then. */
+static void draw_old_defaults(const struct episode *e, struct slice name,
+                              struct model_config *config)
 {
     for (int i = 0; i < MODEL_QUEUES; i++) {
         const struct model_queue *q = &e->model.queues[i];
@@ -590,6 +590,10 @@ static void draw_old_retention(const struct episode *e, struct slice name,
         if (q->exists && slice_equal(name, slice_text(q->name)) &&
             q->config.retention == 345600000) {
             config->retention = 345600000;
+        }
+        if (q->exists && slice_equal(name, slice_text(q->name)) &&
+            q->config.retry_max == 60000) {
+            config->retry_max = 60000;
         }
     }
 }
@@ -668,7 +672,7 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
     } else if (dice < 930) {
         q->op = OP_QUEUE_CREATE;
         q->queue_create.queue = draw_new_name(e);
-        draw_old_retention(e, q->queue_create.queue, config);
+        draw_old_defaults(e, q->queue_create.queue, config);
         model_policy_start(&e->model, q->queue_create.queue, config);
         q->queue_create.attributes = draw_attributes(e, config);
         if (e->model.level >= 2 && one_in(e, 4)) {

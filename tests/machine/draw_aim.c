@@ -208,15 +208,18 @@ static bool aim_retrying(struct episode *e, const struct goal *goal,
                          const struct target *t, struct op_request *q)
 {
     const struct model_message *msg = t->msg;
+    const enum model_standing standing = model_standing(&e->model, msg);
 
-    if (msg->state == MESSAGE_READY ? msg->failures == 0 : !msg->retry) {
+    if (standing != MODEL_RETRYING &&
+        (standing != MODEL_DUE_FOR_RETRY ||
+         (goal->act != ACT_PARK && e->model.level < 11))) {
         return false;
     }
     q->retrying_change = (struct op_retrying_change){
         .queue = queue_of(e, msg),
         .entries = name_message(e, msg),
         .count = 1,
-        .include_ready = msg->state == MESSAGE_READY,
+        .include_ready = msg->state == MESSAGE_READY && e->model.level < 11,
         .kind = goal->act == ACT_PARK       ? RETRYING_PARK
                 : goal->act == ACT_FIRE_NOW ? RETRYING_RETRY
                                             : RETRYING_DELETE};
@@ -263,6 +266,7 @@ static bool aim_replace(struct episode *e, const struct goal *goal,
     q->send =
         (struct op_send){.queue = queue_of(e, t->msg), .entries = entry, .count = 1};
     return entry->dedup_id.data != NULL &&
+           model_standing(&e->model, t->msg) != MODEL_DEAD &&
            e->model.queues[t->msg->queue].config.dedup_mode == 2 /* replace */;
 }
 
@@ -509,6 +513,20 @@ static bool prepare_parked_part(struct episode *e, const struct goal *goal,
            prepare_settle(e, t, ACT_PARK, 0, q);
 }
 
+/* The message fails and is set aside, in a queue in which a duplicate replaces it. */
+static bool prepare_set_aside(struct episode *e, const struct goal *goal,
+                              const struct target *t, struct op_request *q)
+{
+    (void)goal;
+    if (e->model.level < 11 || t->msg->sent->dedup_id.data == NULL || t->msg->moved ||
+        e->model.queues[t->msg->queue].config.dedup_mode != 2 /* replace */) {
+        return false;
+    }
+    q->op = OP_RETRYING_CHANGE;
+    return aim_retrying(e, &(struct goal){.act = ACT_PARK}, t, q) ||
+           prepare_settle(e, t, ACT_FAIL, 60000, q);
+}
+
 static bool prepare_acked(struct episode *e, const struct goal *goal,
                           const struct target *t, struct op_request *q)
 {
@@ -521,6 +539,7 @@ static bool prepare_acked(struct episode *e, const struct goal *goal,
 
 static const struct goal goals[] = {
     {OP_SEND, ACT_REPLACE, aim_replace, LIVE, 0},
+    {OP_SEND, ACT_REPLACE, prepare_set_aside, LIVE, MESSAGE_PARKED},
     {OP_RECEIVE, ACT_DELIVER_AGAIN, aim_attempt, LIVE, 0},
     {OP_RECEIVE_CANCEL, ACT_GIVE_BACK, aim_attempt, LIVE, 0},
     {OP_SETTLE, ACT_ACK, aim_settle, LIVE, 0},

@@ -3,6 +3,7 @@
 #include "proto/pack.h"
 #include "proto/bytes.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_standing.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -30,7 +31,7 @@ static const struct attribute_draw attribute_draws[] = {
     {"priority_default", FIELD_OF(priority), {8, 8, 1, 16}, 1},
     {"retry_initial", FIELD_OF(retry_initial), {1000, 0, 10, 50000}, 1},
     {"retry_multiplier", FIELD_OF(retry_multiplier), {2, 1, 3, 100}, 1},
-    {"retry_max", FIELD_OF(retry_max), {60000, 100, 1000000, 60000}, 1},
+    {"retry_max", FIELD_OF(retry_max), {60000, 100, 1000000, 3600000}, 1},
     {"retry_jitter", FIELD_OF(retry_jitter), {20, 0, 100, 7}, 1},
     {"dedup_window", FIELD_OF(dedup_window), {300000, 0, 5000, 100000}, 1},
     {"max_push_back", FIELD_OF(max_push_back), {0, 1, 10000, 300000}, 1},
@@ -89,6 +90,9 @@ struct slice draw_attributes(struct episode *e, struct model_config *config)
         }
         if (a->field == FIELD_OF(retention) && e->model.level >= 2 && one_in(e, 2)) {
             value = 0; /* no limit: from level 2 on */
+        }
+        if (a->field == FIELD_OF(max_message_bytes) && e->model.level >= 11 && one_in(e, 5)) {
+            value = MODEL_TUBE_BYTES;
         }
         if (one_in(e, 4)) {
             pack_text(&pairs, slice_text(a->name));

@@ -66,7 +66,7 @@ void draw_recur(struct episode *e, struct op_request *q)
             draw_zone(e, op);
         }
     }
-    op->catch_up = (enum recur_catch_up)(1 + below(e, 3));
+    op->catch_up = (enum recur_catch_up)below(e, 4); /* 0 leaves it out. */
     op->overlap = one_in(e, 2) ? OVERLAP_SKIP : OVERLAP_ALLOW;
     if (one_in(e, 4)) {
         op->until = (struct optional_ms){true, e->model.now_ms - 1000 +

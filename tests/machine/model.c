@@ -55,7 +55,7 @@ void model_config_defaults(struct model_config *c, uint32_t level)
                                .priority = 8,
                                .retry_initial = 1000,
                                .retry_multiplier = 2,
-                               .retry_max = 60000,
+                               .retry_max = level < 11 ? 60000 : 3600000,
                                .retry_jitter = 20,
                                .dedup_window = 300000,
                                .per_group = 1,

@@ -113,6 +113,8 @@ extern const struct model_filter model_filters[MODEL_FILTERS]; /* [0]: all pass 
 #define MODEL_WHERES_VALID 7
 extern const char *const model_wheres[MODEL_WHERES]; /* [0]: none */
 
+enum model_last_attempt { ATTEMPT_UNRECORDED, ATTEMPT_FAILED, ATTEMPT_NOT_FAILED };
+
 struct model_message {
     uint64_t id;
     const struct op_send_entry *sent; /* in the model's arena */
@@ -135,7 +137,12 @@ struct model_message {
     int64_t position_ms, first_received_ms, since_ms, expires_ms;
     uint32_t priority, deliveries, failures, epoch, version;
     uint32_t keys; /* one bit each: k0, k1, ... */
-    bool retry, lapsed, repeated;
+    bool retry;         /* it was scheduled at the end of a delivery */
+    bool is_old_retry;  /* that happened below level 11 */
+    bool lapsed, repeated;
+    bool is_set_aside;
+    enum model_last_attempt last_attempt;
+    int64_t first_position_ms; /* 0 = no retry has changed its position */
     int expiries;       /* of its leases in a row, from level 5 on */
     bool listed;        /* it became scheduled at level 5 or later */
     bool excused;       /* the next one counts no failure */
@@ -372,7 +379,7 @@ struct model_recur {
     uint8_t request[512]; /* that set it: the same again changes nothing */
     size_t request_len;
     int64_t due_ms, last_ms;
-    int64_t postponed_ms; /* until when it waits for a frozen queue; 0 = it does not */
+    int64_t postponed_ms; /* until when it waits for its queue; 0 = it does not */
 };
 
 enum debt {

@@ -107,13 +107,14 @@ static void come_back(struct model *m, struct model_acked *a, enum act act)
     *msg = a->message;
     take_away(m, a, act);
     msg->due_ms = 0;
-    msg->position_ms = m->now_ms;
+    model_set_position(msg, m->now_ms);
     msg->first_received_ms = 0;
     msg->since_ms = 0;
     msg->expires_ms = 0;
     msg->deliveries = 0;
     msg->failures = 0;
     model_clear_suspicion(msg);
+    model_forget_attempt(m, msg);
     msg->epoch++;
     msg->version++;
     msg->retry = false;

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 /* Parked over its time: another life. */
-static void set_aside(const struct model *m, struct model_message *msg)
+static void park_again(const struct model *m, struct model_message *msg)
 {
-    msg->position_ms = m->now_ms;
+    model_set_position(msg, m->now_ms);
     msg->expires_ms = 0;
     msg->version++;
     msg->retry = false;
@@ -28,7 +28,7 @@ bool model_over(struct model *m, struct model_message *msg, bool given_up,
         return true;
     }
     if (given_up && !model_give_up(m, msg, cause) && expired) {
-        set_aside(m, msg);
+        park_again(m, msg);
     }
     return given_up;
 }
@@ -47,13 +47,13 @@ void model_expire(struct model *m, struct model_message *msg)
     if (model_give_up(m, msg, MODEL_EXPIRED)) {
         return;
     }
-    set_aside(m, msg);
+    park_again(m, msg);
     (void)snprintf(msg->error, sizeof msg->error, "expired");
 }
 
 /* The steps of FIRE, in their order: it counts where a dead-letter queue has room for
  * some only. */
-enum step { COMES_DUE, TTL, READY_OVER, GROUPED_OVER, PARKED_OVER };
+enum step { COMES_DUE, TTL, READY_OVER, GROUPED_OVER, RETRY_OVER, PARKED_OVER };
 
 /* In the state, and with or without a group, that a step looks at. */
 static bool is_of(const struct model_message *msg, enum step step)
@@ -67,6 +67,8 @@ static bool is_of(const struct model_message *msg, enum step step)
         return msg->state == MESSAGE_READY && msg->group == 0;
     case GROUPED_OVER:
         return msg->state == MESSAGE_READY && msg->group != 0;
+    case RETRY_OVER:
+        return msg->state == MESSAGE_READY && msg->first_position_ms != 0;
     default:
         return msg->state == MESSAGE_PARKED;
     }
@@ -75,9 +77,10 @@ static bool is_of(const struct model_message *msg, enum step step)
 /* What it goes by. */
 static int64_t time_of(const struct model_message *msg, enum step step)
 {
-    return step == COMES_DUE ? msg->due_ms
-           : step == TTL     ? msg->expires_ms
-                             : msg->position_ms;
+    return step == COMES_DUE    ? msg->due_ms
+           : step == TTL        ? msg->expires_ms
+           : step == RETRY_OVER ? msg->first_position_ms
+                                : msg->position_ms;
 }
 
 /* The retention takes all ranks from `last_rank` on as one. */
@@ -104,18 +107,47 @@ bool model_came_before(const struct model *m, const struct model_message *msg,
     return (msg->arrival != 0 ? msg->arrival : is_late_copy ? msg->publish_id : msg->id) < moment.id;
 }
 
+static uint32_t last_rank_of(const struct model *m)
+{
+    return m->level >= 4 ? LIMIT_PRIORITY + 1 : UINT32_MAX;
+}
+
+/* The retention removes a retry along with the other ready messages if no message of its rank
+ * precedes it. */
+static bool is_expired_retry_in_front(const struct model *m, const struct model_message *msg,
+                                      int64_t before_ms)
+{
+    const uint32_t last_rank = last_rank_of(m);
+
+    if (msg->first_position_ms == 0 || msg->first_position_ms >= before_ms) {
+        return false;
+    }
+    for (const struct model_message *other = m->messages; other < m->messages + m->count;
+         other++) {
+        if (other->queue == msg->queue && is_of(other, READY_OVER) &&
+            (other->priority == msg->priority ||
+             (other->priority >= last_rank && msg->priority >= last_rank)) &&
+            goes_first(other, msg, READY_OVER, last_rank)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The first whose time is before that, of those that came to the queue before a moment. */
 static struct model_message *first_of(struct model *m, int queue, enum step step,
                                       int64_t before_ms, struct model_moment came)
 {
-    uint32_t last_rank = m->level >= 4 ? LIMIT_PRIORITY + 1 : UINT32_MAX;
+    const bool expires_ready = step == READY_OVER && m->command != OP_QUEUE_PURGE;
+    const uint32_t last_rank = last_rank_of(m);
     struct model_message *best = NULL;
 
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
         if (msg->queue == queue && is_of(msg, step) &&
-            time_of(msg, step) < before_ms &&
+            (time_of(msg, step) < before_ms ||
+             (expires_ready && is_expired_retry_in_front(m, msg, before_ms))) &&
             model_came_before(m, msg, came) &&
             (best == NULL || goes_first(msg, best, step, last_rank))) {
             best = msg;
@@ -138,6 +170,9 @@ static void fire_steps(struct model *m, int queue, int step, int last)
             model_meet(m, step == COMES_DUE ? ACT_COME_DUE : ACT_EXPIRE, msg);
             if (step == COMES_DUE) {
                 model_leave(m, msg);
+                if (msg->retry) {
+                    model_wait_turn(m, msg, msg->due_ms);
+                }
                 msg->due_ms = 0;
                 msg->retry = false;
                 if (!model_is_expired(m, msg)) {
@@ -171,6 +206,9 @@ void model_stranded_begin(struct model *m, int queue)
 
 static bool is_stranded(const struct model_config *c, const struct model_message *msg)
 {
+    if (msg->is_set_aside) {
+        return false;
+    }
     return msg->stranded || (model_is_given_up(c, msg) && !msg->ended &&
                              (msg->group == 0 || c->on_group_dead == 0));
 }
@@ -216,10 +254,14 @@ void model_stranded_fire(struct model *m, int queue)
             model_leave(m, next);
             model_dead_letter(m, next, to, cause);
         } else if (q->config.dead_letter[0] == '\0' && q->config.max_failures == 0 &&
-                   cause == MODEL_REJECTED) {
+                   cause == MODEL_REJECTED &&
+                   (m->level < 11 || !model_once_taken(m, queue, next))) {
             model_meet(m, ACT_UNSTRAND, next);
             model_leave(m, next);
             model_enter(m, next, MESSAGE_READY);
+            if (m->level >= 11) {
+                model_once_take(m, next);
+            }
         }
     }
 }

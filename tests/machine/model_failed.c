@@ -47,11 +47,14 @@ static const char *error_for(const struct model *m, const struct op_request *q,
     if (q->op != OP_RETRYING_CHANGE) {
         return error_of(m, queue, msg);
     }
-    if (msg->queue == queue && msg->state == MESSAGE_READY) {
-        return q->retrying_change.include_ready && msg->failures > 0 ? msg->error
-                                                                     : NULL;
+    if (msg->queue == queue && model_standing(m, msg) == MODEL_DUE_FOR_RETRY) {
+        const bool takes_due = m->level >= 11
+                                   ? by_id || q->retrying_change.kind != RETRYING_RETRY
+                                   : q->retrying_change.include_ready;
+
+        return takes_due ? msg->error : NULL;
     }
-    return msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
+    return msg->queue == queue && model_standing(m, msg) == MODEL_RETRYING &&
                    (by_id || msg->listed)
                ? msg->error
                : NULL;
@@ -107,8 +110,13 @@ static void draw_entries(struct episode *e, const struct op_request *q, int queu
     for (uint32_t i = 0; i < op->count; i++) {
         op->entries[i] = (struct op_failed_entry){true, {0, below(e, m->next_id + 1)}};
         for (uint32_t j = 0; queue >= 0 && j < m->count; j++) {
-            if (error_for(m, q, true, queue, &m->messages[j]) != NULL && one_in(e, 2)) {
-                op->entries[i].id.low = m->messages[j].id;
+            const struct model_message *msg = &m->messages[j];
+            const bool is_postponed =
+                msg->queue == queue && model_standing(m, msg) == MODEL_POSTPONED;
+
+            if ((error_for(m, q, true, queue, msg) != NULL || is_postponed) &&
+                one_in(e, 2)) {
+                op->entries[i].id.low = msg->id;
             }
         }
     }
@@ -155,7 +163,8 @@ void draw_failed(struct episode *e, struct op_request *q)
             (struct op_retrying_change){.include_ready = include_ready};
     }
     for (uint32_t i = 0; q->op == OP_RETRYING_CHANGE && i < m->count; i++) {
-        if ((m->messages[i].retry || (include_ready && m->messages[i].failures > 0)) &&
+        if ((m->messages[i].retry ||
+             ((include_ready || m->level >= 11) && m->messages[i].failures > 0)) &&
             one_in(e, 2)) {
             op.queue = slice_text(m->queues[m->messages[i].queue].name);
         }
@@ -217,9 +226,9 @@ static bool change_dead(struct model *m, int queue, struct model_message *msg,
     }
     if (msg->queue == queue) {
         if (ordered && c->retention != 0 && c->dead_letter[0] != '\0' &&
-            c->on_group_dead == 0) {
+            c->on_group_dead == 0 && !msg->is_set_aside) {
             msg->version += msg->position_ms != m->now_ms;
-            msg->position_ms = m->now_ms;
+            model_set_position(msg, m->now_ms);
         }
         return model_unpark(m, msg);
     }
@@ -250,7 +259,12 @@ static bool change(struct model *m, int queue, struct model_message *msg,
         msg->retry = false;
         msg->due_ms = 0;
         msg->version++;
+        msg->is_set_aside = m->level >= 11;
+        model_end_attempt(m, msg, true);
         model_enter(m, msg, MESSAGE_PARKED);
+        return true;
+    }
+    if (q->retrying_change.kind == RETRYING_RETRY && msg->state == MESSAGE_READY) {
         return true;
     }
     op.kind =
@@ -314,16 +328,20 @@ static bool has_error(const struct model *m, const struct op_failed_retry *op,
     return is_named(op, error) || (is_masked && is_named(op, "no order *"));
 }
 
-static bool is_narrowed_to(const struct op_failed_retry *op,
+static bool has_group(const struct model *m, const struct model_message *msg, int group)
+{
+    return m->level >= 11
+               ? model_belongs_to(msg, group)
+               : group == (model_is_ordered(msg) ? msg->group : msg->own_group);
+}
+
+static bool is_narrowed_to(const struct model *m, const struct op_failed_retry *op,
                            const struct model_message *msg)
 {
-    const int group = model_is_ordered(msg) ? msg->group : msg->own_group;
-
     return (op->tag.len == 0 ||
             slice_equal(op->tag, slice_text(model_tags[msg->tag]))) &&
            (op->key.len == 0 || (msg->keys & 1U << (op->key.data[1] - '0')) != 0) &&
-           (op->group.len == 0 ||
-            slice_equal(op->group, slice_text(model_groups[group])));
+           (op->group.len == 0 || has_group(m, msg, model_group_of(op->group)));
 }
 
 static bool is_selected(const struct model *m, const struct op_failed_retry *op,
@@ -334,7 +352,8 @@ static bool is_selected(const struct model *m, const struct op_failed_retry *op,
     for (uint32_t i = 0; i < LIMIT_DEAD_LETTERS; i++) {
         crashes = error == msg->letters[i].error ? msg->letters[i].crashes : crashes;
     }
-    return error != NULL && has_error(m, op, error, crashes) && is_narrowed_to(op, msg);
+    return error != NULL && has_error(m, op, error, crashes) &&
+           is_narrowed_to(m, op, msg);
 }
 
 static struct model_message *next_selected(struct model *m, const struct op_request *q,

@@ -9,7 +9,7 @@ bool model_is_expired(const struct model *m, const struct model_message *msg)
     int64_t retention = m->queues[msg->queue].config.retention;
 
     return (msg->expires_ms != 0 && msg->expires_ms <= m->now_ms) ||
-           (retention != 0 && msg->position_ms + retention <= m->now_ms);
+           (retention != 0 && model_first_position(msg) + retention <= m->now_ms);
 }
 
 bool model_is_given_up(const struct model_config *c, const struct model_message *msg)
@@ -95,12 +95,13 @@ void model_arrive_at(struct model *m, struct model_message *msg, int queue, int6
     msg->moved = true;
     msg->due_ms = 0;
     msg->queue = queue;
-    msg->position_ms = position_ms;
+    model_set_position(msg, position_ms);
     msg->first_received_ms = 0;
     msg->expires_ms = 0;
     msg->deliveries = 0;
     msg->failures = 0;
     model_clear_suspicion(msg);
+    model_forget_attempt(m, msg);
     msg->retry = false;
     msg->lapsed = false;
     msg->repeated = false;
@@ -154,17 +155,24 @@ static void lapse(struct model *m, struct model_message *msg)
     q->failed += !msg->excused;
     msg->expiries += m->level >= 5;
     msg->lapsed = true;
+    model_end_attempt(m, msg, true);
     (void)snprintf(msg->error, sizeof msg->error, "lease_expired");
     if (!model_over(m, msg, is_fatal || (!msg->excused && model_is_given_up(&q->config, msg)),
                     is_fatal ? MODEL_CRASHED : MODEL_USED_UP)) {
         int64_t due_ms = q->config.lease_backoff ? backoff_ends_ms(m, msg) : 0;
+        struct model_message ended;
         const int64_t rested_ms = m->now_ms + 60000 * crash_wait_minutes(msg->crashes);
 
         due_ms = crashes && rested_ms > due_ms ? rested_ms : due_ms;
         msg->retry = due_ms > m->now_ms;
+        msg->is_old_retry = m->level < 11;
         msg->due_ms = msg->retry ? due_ms : 0;
+        ended = *msg;
+        if (!msg->retry) {
+            model_wait_turn(m, msg, m->now_ms);
+        }
         model_enter(m, msg, msg->retry ? MESSAGE_SCHEDULED : MESSAGE_READY);
-        model_return_run(m, msg, false);
+        model_return_run(m, &ended, false);
     }
 }
 

@@ -29,6 +29,12 @@ int model_group_of_tenant(int tenant)
     return tenant - MODEL_TENANT + 1;
 }
 
+bool model_belongs_to(const struct model_message *msg, int group)
+{
+    return msg->own_group == group || msg->group == group ||
+           (msg->has_tenant && model_group_of_tenant(msg->named_tenant) == group);
+}
+
 bool model_has_runs(const struct model_config *c)
 {
     return c->per_group == 1 && !c->unordered;
@@ -83,6 +89,12 @@ static bool is_in_run(const struct model_queue *q, int group)
     return q->config.unordered ? q->groups[group].has_run : q->config.per_group == 1;
 }
 
+static bool is_parked_in_the_way(const struct model_config *c, const struct model_message *msg)
+{
+    return msg->state == MESSAGE_PARKED && !c->unordered &&
+           (c->on_group_dead != 0 || msg->is_set_aside);
+}
+
 static bool should_open(struct model *m, int queue, int group)
 {
     const struct model_config *c = &m->queues[queue].config;
@@ -99,7 +111,7 @@ static bool should_open(struct model *m, int queue, int group)
         ready += msg->state == MESSAGE_READY;
         leased += msg->state == MESSAGE_LEASED;
         waiting = waiting || (msg->state == MESSAGE_SCHEDULED && msg->retry) ||
-                  (msg->state == MESSAGE_PARKED && c->on_group_dead != 0);
+                  is_parked_in_the_way(c, msg);
     }
     if (c->unordered && group != 0) {
         return ready > 0 && leased < c->per_group && !m->queues[queue].groups[group].has_run;
@@ -170,6 +182,7 @@ void model_leave(struct model *m, struct model_message *msg)
         model_group_review(m, msg->queue, msg->group);
     }
     msg->group = msg->has_tenant ? 0 : msg->group;
+    msg->is_set_aside = false;
 }
 
 void model_enter(struct model *m, struct model_message *msg, enum message_state state)
@@ -190,6 +203,9 @@ void model_enter(struct model *m, struct model_message *msg, enum message_state 
         m->queues[msg->queue].groups[msg->group].has_run =
             model_has_runs(&m->queues[msg->queue].config) && !*independent &&
             first_in(m, msg->queue, msg->group, MESSAGE_LEASED) != NULL;
+    }
+    if (state == MESSAGE_PARKED) {
+        model_set_position(msg, model_first_position(msg));
     }
     msg->state = state;
     msg->is_changed = true;
@@ -318,9 +334,9 @@ struct model_message *model_run_next(struct model *m, int queue,
     const struct model_config *c = &m->queues[queue].config;
     struct model_message *next;
 
-    for (uint32_t i = 0; i < m->count && c->on_group_dead != 0; i++) {
+    for (uint32_t i = 0; i < m->count; i++) {
         if (m->messages[i].queue == queue && m->messages[i].group == run->group &&
-            m->messages[i].state == MESSAGE_PARKED) {
+            is_parked_in_the_way(c, &m->messages[i])) {
             return NULL;
         }
     }

@@ -23,6 +23,7 @@
  *   model_frozen.c  frozen queues, topics and features
  *   model_acked.c   messages that are kept after their ack
  *   model_job.c     the status of jobs
+ *   model_standing.c  the state of a job, and the position of a retry
  *   model_bundle.c  bundles and their final jobs
  *   model_expire.c  what is over its time, what is purged
  *   model_once.c    dedup ids
@@ -39,6 +40,7 @@
 #include "tests/machine/model_frozen.h"
 #include "tests/machine/model_history.h"
 #include "tests/machine/model_job.h"
+#include "tests/machine/model_standing.h"
 
 /* Why a message is given up. */
 void model_clear_suspicion(struct model_message *msg);
@@ -113,6 +115,8 @@ int model_tenant_of(struct slice attributes);
 struct slice model_tenant_attributes(int group);
 /* The ordinary group that has the tenant's id as its name. */
 int model_group_of_tenant(int tenant);
+/* Whether a peek, a purge and the `failed` commands select it by this name, from level 11 on. */
+bool model_belongs_to(const struct model_message *msg, int group);
 bool model_has_runs(const struct model_config *c);
 /* Does the order of a group apply to it? */
 bool model_is_ordered(const struct model_message *msg);

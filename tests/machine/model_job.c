@@ -153,15 +153,22 @@ static const struct op_job *status_of(struct episode *e, int queue, uint64_t id,
     return reply.job.job;
 }
 
-static enum job_state state_of(const struct model_message *msg)
+static enum job_state state_of(const struct model *m, const struct model_message *msg)
 {
-    if (msg->state == MESSAGE_LEASED) {
-        return JOB_RUNNING;
+    static const enum job_state states[MODEL_STANDINGS] = {
+        [MODEL_WAITING] = JOB_WAITING,
+        [MODEL_RUNNING] = JOB_RUNNING,
+        [MODEL_POSTPONED] = JOB_WAITING,
+        [MODEL_RETRYING] = JOB_RETRYING,
+        [MODEL_DUE_FOR_RETRY] = JOB_RETRYING,
+        [MODEL_SET_ASIDE] = JOB_DEAD,
+        [MODEL_DEAD] = JOB_DEAD};
+
+    /* Below level 11, a job with failures is retrying even if a replacement has delayed it. */
+    if (m->level < 11 && msg->state == MESSAGE_SCHEDULED && msg->failures > 0) {
+        return JOB_RETRYING;
     }
-    if (msg->state == MESSAGE_PARKED) {
-        return JOB_DEAD;
-    }
-    return msg->failures > 0 || msg->retry ? JOB_RETRYING : JOB_WAITING;
+    return states[model_standing(m, msg)];
 }
 
 static bool check_live(struct episode *e, const struct model_message *msg)
@@ -172,12 +179,13 @@ static bool check_live(struct episode *e, const struct model_message *msg)
     if (got == NULL) {
         return false;
     }
-    if (got->state != state_of(msg) || got->deliveries != msg->deliveries ||
+    model_reach_job(&e->model, msg);
+    if (got->state != state_of(&e->model, msg) || got->deliveries != msg->deliveries ||
         got->failures != msg->failures || got->sent_at != msg->sent_ms ||
         got->result.data != NULL || model_keys(got->keys) != msg->keys) {
         return model_differ(&e->model, "job %llu is in state %d, should be %d",
                             (unsigned long long)msg->id, (int)got->state,
-                            (int)state_of(msg));
+                            (int)state_of(&e->model, msg));
     }
     return got->progress.len == (has_progress ? msg->progress_len : 0) ||
            model_differ(&e->model, "job %llu has another progress",

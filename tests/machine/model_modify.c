@@ -47,7 +47,8 @@ static int verdict_of(struct model *m, const struct op_modify *op,
                       const struct model_message *msg)
 {
     const bool returned = msg->first_received_ms != 0;
-    const bool takes_returned = op->include_returned || (op->revoke && m->level >= 7);
+    const bool takes_returned = op->include_returned || (op->revoke && m->level >= 7) ||
+                                (op->include_ready && m->level >= 11);
 
     switch (msg->state) {
     case MESSAGE_LEASED:
@@ -106,7 +107,9 @@ bool model_change(struct model *m, const struct op_modify *op, struct model_mess
     } else {
         if (!msg->retry) {
             msg->expires_ms += msg->expires_ms != 0 ? due_ms - msg->position_ms : 0;
-            msg->position_ms = due_ms;
+            model_set_position(msg, due_ms);
+        } else if (due_ms <= m->now_ms) {
+            model_wait_turn(m, msg, m->now_ms);
         }
         state = due_ms > m->now_ms ? MESSAGE_SCHEDULED : MESSAGE_READY;
         msg->due_ms = due_ms > m->now_ms ? due_ms : 0;

@@ -41,12 +41,13 @@ static bool counts_returns(const struct model *m, int queue)
     return m->level >= 7 && m->queues[queue].config.dedup_mode == UNTIL_DONE;
 }
 
-/* In the record's queue, and not over its time. */
+/* In the record's queue, not over its time, and from level 11 on not dead. */
 static struct model_message *there(struct model *m, const struct model_once *o)
 {
     struct model_message *msg = model_find(m, o->message);
 
     return msg != NULL && m->queues[msg->queue].number == o->queue &&
+                   (m->level < 11 || model_standing(m, msg) != MODEL_DEAD) &&
                    (!msg->moved || counts_returns(m, msg->queue)) &&
                    (msg->state == MESSAGE_LEASED || !model_is_expired(m, msg))
                ? msg
@@ -169,7 +170,7 @@ static bool check_answer(struct model *m, const struct model_once *o, bool dupli
 static int64_t pushed(const struct model_config *c, const struct model_once *o,
                       const struct model_message *msg, int64_t due_ms)
 {
-    int64_t stands = msg->state == MESSAGE_READY ? msg->position_ms : msg->due_ms;
+    int64_t stands = msg->state == MESSAGE_SCHEDULED ? msg->due_ms : msg->position_ms;
     int64_t most = o->sent_ms + c->max_push_back;
 
     if (c->max_push_back != 0 && due_ms > stands && due_ms > most) {
@@ -183,7 +184,8 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
 {
     model_meet(m, ACT_REPLACE, msg);
     model_leave(m, msg);
-    msg->position_ms = due_ms;
+    model_set_position(msg, due_ms);
+    model_forget_attempt(m, msg);
     msg->priority = e->priority != 0 ? e->priority
                                      : (uint32_t)m->queues[msg->queue].config.priority;
     msg->priority = e->has_rank ? (uint32_t)e->rank : msg->priority;
@@ -254,7 +256,8 @@ bool model_once_send(struct model *m, int queue, const struct op_send_entry *e,
                check_answer(m, o, true, false, got);
     }
     if (c->dedup_mode == REPLACE && msg != NULL &&
-        (msg->state == MESSAGE_READY || msg->state == MESSAGE_SCHEDULED)) {
+        (msg->state == MESSAGE_READY || msg->state == MESSAGE_SCHEDULED ||
+         msg->is_set_aside)) {
         return replace_it(m, queue, e, due_ms, o, msg, got);
     }
     wanted = model_send_verdict(m, queue, e, &due_ms);

@@ -23,6 +23,13 @@ static bool is_covered(const struct model_message *msg, int queue, int group)
                group;
 }
 
+static bool is_selected(const struct model *m, const struct model_message *msg,
+                        int queue, int group)
+{
+    return m->level >= 11 ? msg->queue == queue && model_belongs_to(msg, group)
+                          : is_covered(msg, queue, group);
+}
+
 /* ---- the purge ---- */
 
 void draw_purge_group(struct episode *e, struct op_request *q)
@@ -53,7 +60,7 @@ static struct model_message *next_purged(struct model *m, int queue, int group,
                                   ? msg->due_ms
                                   : msg->position_ms;
 
-        if (is_covered(msg, queue, group) && msg->state == state &&
+        if (is_selected(m, msg, queue, group) && msg->state == state &&
             model_came_before(m, msg, began) &&
             (first == NULL || at_ms < first_ms ||
              (at_ms == first_ms && msg->id < first->id))) {
@@ -178,7 +185,7 @@ static bool check_messages(struct episode *e, int queue, int group,
 
     for (const struct model_message *msg = m->messages; msg < m->messages + m->count;
          msg++) {
-        missing += is_covered(msg, queue, group) && msg->state == state;
+        missing += is_selected(m, msg, queue, group) && msg->state == state;
     }
     do {
         struct op_reply page = {0};
@@ -189,7 +196,8 @@ static bool check_messages(struct episode *e, int queue, int group,
             const struct model_message *msg =
                 model_find(m, page.receive.messages[i].id.low);
 
-            if (msg == NULL || !is_covered(msg, queue, group) || msg->state != state) {
+            if (msg == NULL || !is_selected(m, msg, queue, group) ||
+                msg->state != state) {
                 return model_differ(m, "a peek of group %s shows others",
                                     model_groups[group]);
             }

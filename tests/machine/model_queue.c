@@ -467,7 +467,8 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
     for (uint32_t i = 0; i < m->count; i++) {
         const struct model_message *msg = &m->messages[i];
 
-        retrying += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry && msg->listed;
+        retrying += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
+                    msg->listed && (msg->is_old_retry || model_last_attempt_failed(m, msg));
     }
     if ((info->frozen_at != 0) != q->frozen) {
         return model_differ(m, "%s is wrongly shown as frozen, or as not frozen", q->name);

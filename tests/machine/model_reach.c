@@ -57,7 +57,7 @@ static const struct row {
 } rows[] = {
     /* clang-format off */
     {OP_SEND, ACT_STORE, "store", READY | SCHEDULED | PARKED, NO_PARKED_DEDUP_ID},
-    {OP_SEND, ACT_REPLACE, "replace", READY | SCHEDULED, 0},
+    {OP_SEND, ACT_REPLACE, "replace", READY | SCHEDULED | PARKED, 0},
     {OP_SEND, ACT_DISPLACE, "displace", READY, 0},
     {OP_RECOVER, ACT_STORE, "store", READY | SCHEDULED | PARKED, NO_PART | NO_PARKED_DEDUP_ID},
     {OP_RECOVER, ACT_HOLD, "hold", SCHEDULED, NO_PART},
@@ -93,7 +93,7 @@ static const struct row {
     {OP_FAILED_DELETE, ACT_DELETE, "delete", READY | SCHEDULED | PARKED, 0},
     {OP_RETRYING_CHANGE, ACT_FIRE_NOW, "retry", SCHEDULED, 0},
     {OP_RETRYING_CHANGE, ACT_PARK, "park", SCHEDULED | READY, 0},
-    {OP_RETRYING_CHANGE, ACT_CANCEL, "delete", SCHEDULED, 0},
+    {OP_RETRYING_CHANGE, ACT_CANCEL, "delete", SCHEDULED | READY, 0},
     {OP_QUEUE_PURGE, ACT_DELETE, "purge all", LIVE | ACKED, 0},
     {OP_QUEUE_PURGE, ACT_PURGE_SOME, "purge some", READY | SCHEDULED | PARKED | ACKED, 0},
     {OP_QUEUE_PURGE, ACT_DROP_KEPT, "purge in the history", ACKED, OF_HISTORY},
@@ -266,6 +266,17 @@ void model_meet(struct model *m, enum act act, const struct model_message *msg)
     model_reach(m, act, msg->state, msg->sent);
 }
 
+void model_reach_job(struct model *m, const struct model_message *msg)
+{
+    const bool traits[REACH_TRAITS] = {model_is_ordered(msg) &&
+                                           !m->queues[msg->queue].config.unordered,
+                                       msg->dedup_id[0] != '\0', msg->bundle != 0};
+
+    for (uint32_t i = 0; m->level >= 11 && i < REACH_TRAITS; i++) {
+        m->reach.jobs[model_standing(m, msg)][i] += traits[i];
+    }
+}
+
 uint64_t model_reach_fields(const struct op_send_entry *sent)
 {
     return entry_record()->present(sent);
@@ -338,6 +349,27 @@ static void tally_state(const struct row *row, uint32_t state, const uint64_t *m
     }
 }
 
+static uint32_t print_jobs(const struct reach_counts *counts)
+{
+    static const char *const names[MODEL_STANDINGS] = {
+        "waiting",         "running",   "postponed", "retrying",
+        "due for a retry", "set aside", "dead"};
+    uint32_t missing = 0;
+
+    printf("%-18s %14s %9s %9s\n", "jobs compared", "ordered group", "dedup id",
+           "bundle");
+    for (uint32_t i = 0; i < MODEL_STANDINGS; i++) {
+        const uint64_t *n = counts->jobs[i];
+        const bool is_missing = n[0] == 0 || n[1] == 0 || n[2] == 0;
+
+        printf("  %-16s %14llu %9llu %9llu%s\n", names[i], (unsigned long long)n[0],
+               (unsigned long long)n[1], (unsigned long long)n[2],
+               is_missing ? "  never reached" : "");
+        missing += is_missing;
+    }
+    return missing;
+}
+
 uint32_t reach_print_missing(const struct reach_counts *counts)
 {
     struct tally t = {0};
@@ -353,5 +385,5 @@ uint32_t reach_print_missing(const struct reach_counts *counts)
            "impossible\n  the rarest, met %llu times: %s\n",
            t.reached, t.missing, t.impossible, (unsigned long long)t.rarest,
            t.rarest_name);
-    return t.missing;
+    return t.missing + print_jobs(counts);
 }

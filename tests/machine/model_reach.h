@@ -71,12 +71,28 @@ enum act {
     ACTS
 };
 
+/* The rows of the table "The states of a job" in docs/semantics.md. */
+enum model_standing {
+    MODEL_WAITING,
+    MODEL_RUNNING,
+    MODEL_POSTPONED,
+    MODEL_RETRYING,
+    MODEL_DUE_FOR_RETRY,
+    MODEL_SET_ASIDE,
+    MODEL_DEAD,
+    MODEL_STANDINGS
+};
+
 #define REACH_ROWS   128U
 #define REACH_STATES (MESSAGE_ACKED + 1U)
 #define REACH_FIELDS 24U
+#define REACH_TRAITS 3U
 
 struct reach_counts {
     uint64_t met[REACH_ROWS][REACH_STATES][REACH_FIELDS];
+    /* The jobs that were compared from level 11 on, by whether they were in an ordered group,
+     * had a dedup id and were parts of a bundle. */
+    uint64_t jobs[MODEL_STANDINGS][REACH_TRAITS];
 };
 
 /* The model is about to apply a command of this type. */
@@ -87,6 +103,8 @@ void model_reach(struct model *m, enum act act, enum message_state state,
                  const struct op_send_entry *sent);
 /* The same for a message of a queue, in its present state. */
 void model_meet(struct model *m, enum act act, const struct model_message *msg);
+/* The status of this job has been compared. */
+void model_reach_job(struct model *m, const struct model_message *msg);
 /* The running command changes a message, which the table must allow it. */
 void model_reach_change(struct model *m);
 /* The fields that a message has, one bit each. */

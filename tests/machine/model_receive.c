@@ -182,7 +182,7 @@ static bool is_barred(const struct model *m, const struct model_message *msg)
 {
     const struct model_backfill *b = &m->queues[msg->queue].backfill;
 
-    return b->has_gap && msg->position_ms >= b->barrier_ms;
+    return b->has_gap && model_first_position(msg) >= b->barrier_ms;
 }
 
 static bool take_from(struct model *m, int queue, const struct op_receive *op,

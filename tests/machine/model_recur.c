@@ -77,6 +77,7 @@ static void note_template(struct model *m, struct model_recur *r, const struct o
     e->keys = model_keys_with(m, e->keys, op->key);
     r->template = e;
     request.recur_set = *op;
+    request.recur_set.catch_up = r->catch_up;
     request.recur_set.queue = slice_text("q"); /* it may move to another one */
     (void)op_encode_fields(&request, &bytes);
     r->request_len = bytes.len < sizeof r->request ? bytes.len : sizeof r->request;
@@ -138,7 +139,9 @@ bool model_recur_set(struct model *m, const struct op_recur_set *op,
         .minute_step = op->cron.data != NULL ? step_of(op->cron, 1) : 1,
         .zoned = op->zone_data.data != NULL,
         .first = op->template->deliver_at,
-        .catch_up = op->catch_up,
+        .catch_up = op->catch_up != 0 ? op->catch_up
+                    : m->level >= 11  ? CATCH_UP_ONE
+                                      : CATCH_UP_SKIP,
         .overlap = op->overlap,
         .until_ms = op->until.set ? op->until.value : INT64_MAX,
         .count = op->count,
@@ -272,13 +275,24 @@ static int send_one(struct model *m, struct model_recur *r)
     return HF_OK;
 }
 
-static void fire_one(struct model *m, struct model_recur *r)
+/* Fire for the rule's due time. False: the firing stays due, and nothing is counted. */
+static bool fire_one(struct model *m, struct model_recur *r)
 {
-    if (send_one(m, r) == HF_OK) {
-        r->fired++;
-    } else {
-        r->skipped++;
+    const bool may_wait = m->level >= 11;
+    const int rc =
+        may_wait && model_paused(m, r->queue, PAUSE_SEND) ? HF_E_PAUSED : send_one(m, r);
+    const int64_t late_ms = m->now_ms - r->due_ms;
+
+    if (may_wait && (rc == HF_E_PAUSED || rc == HF_E_QUEUE_FULL)) {
+        r->postponed_ms = m->now_ms + (late_ms < 1000 ? 1000 : late_ms > 30000 ? 30000 : late_ms);
+        return false;
     }
+    if (rc == HF_OK && m->level >= 11) {
+        model_find(m, r->last_id)->sent_ms = r->due_ms;
+    }
+    r->fired += rc == HF_OK;
+    r->skipped += rc != HF_OK;
+    return true;
 }
 
 bool model_recur_run(struct model *m, const struct op_recur_run *op,
@@ -317,14 +331,16 @@ static void step(struct model *m, struct model_recur *r)
     bool missed = r->due_ms < m->now_ms - ON_TIME_MS;
 
     if (missed && (r->catch_up != CATCH_UP_ALL || r->made_up >= MAKE_UP)) {
-        pass_missed(m, r);
-        if (r->catch_up == CATCH_UP_ONE) {
-            r->skipped--;
-            fire_one(m, r);
+        if (r->catch_up == CATCH_UP_ONE && !fire_one(m, r)) {
+            return;
         }
+        pass_missed(m, r);
+        r->skipped -= r->catch_up == CATCH_UP_ONE;
     } else {
+        if (!fire_one(m, r)) {
+            return;
+        }
         r->made_up = missed ? r->made_up + 1 : 0;
-        fire_one(m, r);
         r->due_ms = next_of(m, r, r->due_ms);
     }
     if (r->count != 0 && r->fired >= r->count) {

@@ -112,6 +112,7 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     bool by_policy = op->kind == SETTLE_FAIL
                          ? !e->delay.set || op->backoff
                          : op->kind == SETTLE_RELEASE && !e->delay.set && op->backoff;
+    const bool has_failed = op->kind == SETTLE_FAIL || op->kind == SETTLE_EXTEND;
     bool parked = false;
     bool given_up = false;
     struct model_message ended;
@@ -125,6 +126,9 @@ static bool end_attempt(struct model *m, struct model_message *msg,
         m->level >= 2 && op->kind != SETTLE_EXTEND && !op->undelivered && !op->closed;
     if (!op->undelivered && !op->closed) {
         model_clear_suspicion(msg);
+    }
+    if (!op->undelivered) {
+        model_end_attempt(m, msg, op->kind != SETTLE_RELEASE);
     }
     model_leave(m, msg);
     if (e->has_rank) {
@@ -202,12 +206,17 @@ static bool end_attempt(struct model *m, struct model_message *msg,
                 (long long)spread);
         }
     }
+    ended = *msg; /* The rest of its run follows its old position. */
     if (wait > 0) {
         msg->due_ms = m->now_ms + wait;
         msg->retry = true;
+        msg->is_old_retry = m->level < 11;
+    } else if (has_failed) {
+        model_wait_turn(m, msg, m->now_ms);
     }
     model_enter(m, msg, wait > 0 ? MESSAGE_SCHEDULED : MESSAGE_READY);
-    ended = *msg;
+    ended.state = msg->state;
+    ended.due_ms = msg->due_ms;
     model_return_run(m, &ended, op->undelivered);
     return expect_settle(m, got, HF_OK, late, false, false, ended.state, ended.due_ms);
 }
@@ -366,6 +375,7 @@ static bool settle_dead_letter(struct model *m, int queue, struct model_message 
     msg->arrival = m->next_id++;
     msg->deliveries = msg->letters[0].deliveries;
     msg->failures = msg->letters[0].failures;
+    msg->last_attempt = ATTEMPT_UNRECORDED;
     msg->first_received_ms = msg->since_ms = msg->letters[0].at_ms;
     memmove(msg->letters, msg->letters + 1, sizeof msg->letters - sizeof *msg->letters);
     msg->letters[LIMIT_DEAD_LETTERS - 1].queue = 0;
@@ -478,6 +488,7 @@ bool model_unpark(struct model *m, struct model_message *msg)
     msg->deliveries = 0;
     msg->failures = 0;
     model_clear_suspicion(msg);
+    model_forget_attempt(m, msg);
     msg->lapsed = false;
     model_enter(m, msg, MESSAGE_READY);
     model_once_take(m, msg);

@@ -1,0 +1,72 @@
+/* model_standing.c: see model_standing.h. */
+#include "tests/machine/model_standing.h"
+
+#include "tests/machine/model_inside.h"
+
+bool model_last_attempt_failed(const struct model *m, const struct model_message *msg)
+{
+    if (m->level < 11) {
+        return msg->retry || msg->failures > 0;
+    }
+    if (msg->last_attempt == ATTEMPT_UNRECORDED) {
+        return msg->lapsed || (msg->failures > 0 && msg->failures >= msg->deliveries);
+    }
+    return msg->last_attempt == ATTEMPT_FAILED;
+}
+
+void model_end_attempt(const struct model *m, struct model_message *msg,
+                       bool has_failed)
+{
+    if (m->level >= 11) {
+        msg->last_attempt = has_failed ? ATTEMPT_FAILED : ATTEMPT_NOT_FAILED;
+    }
+}
+
+void model_forget_attempt(const struct model *m, struct model_message *msg)
+{
+    model_end_attempt(m, msg, false);
+}
+
+enum model_standing model_standing(const struct model *m,
+                                   const struct model_message *msg)
+{
+    const bool has_failed = model_last_attempt_failed(m, msg);
+
+    if (msg->state == MESSAGE_LEASED) {
+        return MODEL_RUNNING;
+    }
+    if (msg->state == MESSAGE_PARKED) {
+        return msg->is_set_aside ? MODEL_SET_ASIDE : MODEL_DEAD;
+    }
+    if (msg->state == MESSAGE_READY) {
+        return has_failed ? MODEL_DUE_FOR_RETRY : MODEL_WAITING;
+    }
+    if (!msg->retry) {
+        return MODEL_WAITING;
+    }
+    return has_failed ? MODEL_RETRYING : MODEL_POSTPONED;
+}
+
+void model_wait_turn(const struct model *m, struct model_message *msg, int64_t ready_ms)
+{
+    const struct model_config *c = &m->queues[msg->queue].config;
+    const bool keeps_position = (model_is_ordered(msg) && !c->unordered) || c->single ||
+                                c->max_message_bytes == MODEL_TUBE_BYTES;
+
+    if (m->level >= 11 && model_last_attempt_failed(m, msg) && !keeps_position &&
+        ready_ms > msg->position_ms) {
+        msg->first_position_ms = model_first_position(msg);
+        msg->position_ms = ready_ms;
+    }
+}
+
+int64_t model_first_position(const struct model_message *msg)
+{
+    return msg->first_position_ms != 0 ? msg->first_position_ms : msg->position_ms;
+}
+
+void model_set_position(struct model_message *msg, int64_t position_ms)
+{
+    msg->position_ms = position_ms;
+    msg->first_position_ms = 0;
+}
