@@ -12,6 +12,7 @@
  * A message can also enter a queue without a send: by a retry of a dead letter, a kick, a redrive, a
  * replay, or a late extend. From level 7 on, each of these asks once_is_taken first, leaves the
  * message where it is if so, and otherwise calls once_take. So until_done holds for them too.
+ * From level 11 on, a stranded dead letter that becomes ready does the same.
  *
  * `once`, key: queue u32, hash of scope and id u64, ordinal u32 (among equal hashes):
  *     0  u8 version = 1, or from level 7 on 2: it is charged (charge.h)    1  u8 state when it was sent

@@ -109,7 +109,7 @@ static const char *modify(struct machine *m, struct queue *q, const struct faile
     const struct op_modify op = {.kind = kind,
                                  .has_id = true,
                                  .id = {0, f->id},
-                                 .include_returned = f->place.state == MESSAGE_READY};
+                                 .include_ready = f->place.state == MESSAGE_READY};
     struct op_modify_reply reply;
     struct op_error ignored = {0};
 

@@ -6,6 +6,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/machine/sweep.h"
 #include "raftlog/machine/standing.h"
 
@@ -78,10 +79,26 @@ static enum dead_reason reason_of(const struct queue *q, const struct slot *slot
     return !used_up ? DEAD_REJECTED : by_deliveries ? DEAD_DELIVERIES : DEAD_FAILURES;
 }
 
+/* A message that has freed its dedup id must take it again, and stays parked if it cannot. */
+static void make_ready(struct machine *m, struct queue *q, uint64_t id,
+                       struct slot *slot)
+{
+    const bool needs_id =
+        !standing_rules(m->level, MESSAGE_PARKED, slot).holds_dedup_id;
+
+    if (needs_id && once_is_taken(m, q, id)) {
+        return;
+    }
+    place_drop(m, q, MESSAGE_PARKED);
+    place_put(m, q, id, slot, (struct place){.state = MESSAGE_READY});
+    if (needs_id) {
+        once_take(m, q, id);
+    }
+}
+
 /* The cursor of `parked` is on the message. */
 static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
 {
-    const struct place ready = {.state = MESSAGE_READY};
     struct queue *to = dead_letter_queue(m, q);
     enum dead_reason reason = reason_of(q, slot);
 
@@ -96,8 +113,7 @@ static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot
     } else if (q->config.value[QUEUE_dead_letter] == 0 &&
                q->config.value[QUEUE_max_failures] == 0 && reason != DEAD_EXPIRED &&
                reason != DEAD_CRASHES) {
-        place_drop(m, q, MESSAGE_PARKED);
-        place_put(m, q, id, slot, ready);
+        make_ready(m, q, id, slot);
     }
     m->chain = machine_mix(m->chain, id);
 }

@@ -87,6 +87,29 @@ static void retries_that_are_due_are_deleted_too(void **state)
     assert_string_equal(take(r, 9, NULL), is_old(r) ? "abn" : "n");
 }
 
+/* The untouched release takes back the job's only delivery. */
+static void so_is_one_that_counts_no_delivery(void **state)
+{
+    struct rig *r = *state;
+    struct op_settle_entry entry = {0};
+    const struct op_request release = {.op = OP_SETTLE,
+                                       .settle = {.queue = slice_text("q"),
+                                                  .kind = SETTLE_RELEASE,
+                                                  .undelivered = true,
+                                                  .entries = &entry,
+                                                  .count = 1}};
+    struct op_receive_reply *got;
+
+    put(r, NULL, "a");
+    assert_string_equal(take(r, 1, &got), "a");
+    pass(r, HOUR_MS);
+    settle(r, SETTLE_EXTEND, got->messages, 1000);
+    entry.receipt = got->messages->receipt;
+    assert_int_equal(rig_apply(r, &release)->error.status, HF_OK);
+    assert_int_equal(change_retries(r, RETRYING_DELETE), 1);
+    assert_string_equal(take(r, 9, NULL), "");
+}
+
 static uint64_t retry_dead_letters(struct rig *r)
 {
     const struct op_request retry = {
@@ -160,6 +183,28 @@ static void a_dead_job_frees_its_dedup_id(void **state)
     assert_int_equal(is_duplicate(r, "2"), is_old(r));
     assert_int_equal(retry_dead_letters(r), is_old(r) ? 1 : 0);
     assert_string_equal(take(r, 9, NULL), is_old(r) ? "1" : "2");
+}
+
+static void a_stranded_job_becomes_ready_only_if_its_dedup_id_is_free(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request delete = {
+        .op = OP_QUEUE_DELETE,
+        .queue_delete = {.queue = slice_text("dead"), .force = true}};
+
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dedup_mode", "until_done"), HF_OK);
+    assert_int_equal(rig_apply(r, &delete)->error.status, HF_OK);
+    assert_false(is_duplicate(r, "1"));
+    settle_next(r, SETTLE_REJECT, -1);
+    assert_false(is_duplicate(r, "2"));
+    settle_next(r, SETTLE_REJECT, -1);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", ""), HF_OK);
+    pass(r, 10);
+    assert_true(is_duplicate(r, "3"));
+    assert_string_equal(take(r, 9, NULL), "1");
+    assert_int_equal(rig_stats(r, "q")->parked, 1);
 }
 
 static void a_job_that_is_set_aside_keeps_it(void **state)
@@ -396,6 +441,7 @@ int main(void)
         AT_LEVEL(10, a_job_from_level_10_is_retrying_only_if_that_is_certain),
         TEST(retries_that_are_due_are_deleted_too),
         AT_LEVEL(10, retries_that_are_due_are_deleted_too),
+        TEST(so_is_one_that_counts_no_delivery),
         TEST(a_job_that_is_set_aside_keeps_its_group_waiting),
         AT_LEVEL(10, a_job_that_is_set_aside_keeps_its_group_waiting),
         TEST(its_group_continues_when_it_is_deleted),
@@ -403,6 +449,7 @@ int main(void)
         AT_LEVEL(10, a_newer_revision_replaces_one_that_is_set_aside),
         TEST(a_dead_job_frees_its_dedup_id),
         AT_LEVEL(10, a_dead_job_frees_its_dedup_id),
+        TEST(a_stranded_job_becomes_ready_only_if_its_dedup_id_is_free),
         TEST(a_job_that_is_set_aside_keeps_it),
         TEST(include_ready_cancels_a_job_that_was_released),
         AT_LEVEL(10, include_ready_cancels_a_job_that_was_released),
