@@ -176,6 +176,9 @@ static struct slice select_attributes(struct run *run, struct slice all)
     uint32_t count = 0;
     uint32_t selected = 0;
 
+    if (all.data == NULL) {
+        return all;
+    }
     pack_reader_init(&reader, all);
     CHECK(pack_read_map(&reader, &count) == HF_OK);
     for (uint32_t i = 0; i < count; i++) {
