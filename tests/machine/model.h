@@ -254,7 +254,7 @@ struct model_backfill {
     enum backfill_state state;
     bool has_gap, may_rest, was_reset, is_replaying;
     bool is_rough;       /* Its counts of this gap are estimates. */
-    bool may_lack_claim; /* It has had `on_full=delete_oldest`. */
+    bool may_lack_claim; /* It has had `on_full=delete_oldest`, or was absent too long. */
     int64_t until_ms;    /* The end of the gap, unless it is detached. */
     int64_t seen_ms;
     int64_t roomy_since_ms; /* Since then, nothing has kept it from copying. */

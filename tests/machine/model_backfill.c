@@ -293,6 +293,17 @@ static bool is_in_progress(const struct model *m, int queue)
     return false;
 }
 
+void model_backfill_note_life(struct model *m, int queue)
+{
+    const struct model_topic *t = model_backfill_topic(m, queue);
+    struct model_backfill *b = &m->queues[queue].backfill;
+
+    if (t != NULL && b->seen_ms + model_history_keep_ms(t) <= m->now_ms) {
+        b->may_lack_claim = true;
+    }
+    b->seen_ms = m->now_ms;
+}
+
 void model_backfill_start_from_first(struct model *m, int queue)
 {
     struct model_topic *t = model_backfill_topic(m, queue);

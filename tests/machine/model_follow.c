@@ -64,6 +64,11 @@ static bool remove_old_copy(struct model *m, int queue, const struct model_kept 
             (msg->state != MESSAGE_READY && msg->state != MESSAGE_SCHEDULED)) {
             continue;
         }
+        /* A purge that spares the new copy for its time may itself remove an earlier one. */
+        if (m->command == OP_QUEUE_PURGE &&
+            model_first_position(msg) < model_backfill_position_ms(m, queue, kept)) {
+            continue;
+        }
         if (!is_in_machine(m, msg)) {
             model_meet(m, ACT_REPLACE_COPY, msg);
             model_remember(m, msg->id, GONE_PURGED, 0);

@@ -58,6 +58,9 @@ void model_backfill_unsubscribe(struct model *m, struct model_topic *t, int queu
 /* The queue is no group of this topic any longer, and is owed nothing. */
 void model_backfill_forget(struct model *m, struct model_topic *t, int queue);
 void model_backfill_start_from_first(struct model *m, int queue);
+/* A consumer uses the queue. If its group was absent for the history's whole period, the messages
+ * that wait for it may have begun to give way. */
+void model_backfill_note_life(struct model *m, int queue);
 
 /* These return how many of the messages that wait in the history count as purged. */
 uint64_t model_backfill_purge_all(struct model *m, int queue);

@@ -229,7 +229,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
         if (op->from_first) {
             model_backfill_start_from_first(m, i);
         }
-        m->queues[i].backfill.seen_ms = m->now_ms;
+        model_backfill_note_life(m, i);
     }
     if (op->ensure && (i >= 0 || op->existed)) {
         return model_same_status(m, reply->error.status, HF_OK) &&

@@ -155,7 +155,7 @@ void model_lease(struct model *m, struct model_message *msg, int64_t lease)
     msg->epoch++;
     msg->deliveries++;
     msg->was_held = true;
-    q->backfill.seen_ms = m->now_ms;
+    model_backfill_note_life(m, msg->queue);
     msg->since_ms = m->now_ms;
     msg->first_received_ms =
         msg->first_received_ms != 0 ? msg->first_received_ms : m->now_ms;
