@@ -111,15 +111,18 @@ exports.the_retries_of_one_error_run_now_in_four_clicks = async (reader) => {
   assert.deepEqual(await reader.texts("[data-head='Last error']"), ["HTTP 404", "HTTP 404"]);
   await reader.inspect();
   await reader.does(["Park these", "HTTP 404"], {}, "Parked 2 messages");
-  await reader.does("Delete all", { confirmed: queue }, "Deleted 1 message");
+  // The retries that are due belong to the list, so the question must count them.
+  await reader.press("Delete all");
+  await reader.sees("(301 messages)", "dialog");
+  await reader.answer({ confirmed: queue }, "Deleted 301 messages");
   const { ready, parked, scheduled } = await stats(queue);
-  assert.deepEqual([ready, parked, scheduled], [301, 2, 0]);
+  assert.deepEqual([ready, parked, scheduled], [1, 2, 0]);
 
   await call("recur-set", { queue, key: "digest", every: "1d", template: { body: "digest" } });
   await reader.open(`queue/${queue}?tab=recurring`);
   await reader.press("Run now");
   await reader.sees("Sent the message of digest", "#outcome");
-  assert.equal((await stats(queue)).ready, 302);
+  assert.equal((await stats(queue)).ready, 2);
   await remove(reader, queue);
 };
 

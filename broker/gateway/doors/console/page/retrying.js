@@ -3,7 +3,6 @@ import { may } from "./call.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { describeCounted, groupsOf, groupTable } from "./errors.js";
-import { count } from "./format.js";
 import { messages } from "./messages.js";
 import { narrowingOf } from "./narrowing.js";
 import { button } from "./parts.js";
@@ -63,14 +62,14 @@ function buttons(queue, which, what, noun) {
 export async function retrying(queue, view) {
   const { name } = queue;
   const narrowing = narrowingOf(view);
+  const figures = [queue.retrying, queue.ready, queue.failed, queue.received];
   const [errors, list] = await Promise.all([
-    queue.retrying && groupsOf("retrying-list", name, [queue.retrying, queue.failed, queue.received], narrowing),
+    queue.retrying && groupsOf("retrying-list", name, figures, narrowing),
     messages(queue, view),
   ]);
   const mayChange = may("manage", name) && !view.task;
   const manages = errors && mayChange;
   const onlyDue = mayChange && !queue.retrying && mayHaveDueRetries(queue) && !narrowing && !view.error;
-  const all = `all messages of ${name} that wait for a retry (${count(queue.retrying)}), and those whose retry is due`;
   return [
     errors && groupTable(errors, view, "message", manages && ((...group) => buttons(queue, ...group, "these"))),
     manages &&
@@ -80,7 +79,7 @@ export async function retrying(queue, view) {
         { class: "row filters", id: "all" },
         narrowing
           ? buttons(queue, narrowing, describeCounted(errors, "", "message"), "matching")
-          : buttons(queue, { all: true }, all, "all"),
+          : buttons(queue, { all: true }, `all retries of ${name} (${describeCounted(errors, "", "message")})`, "all"),
       ),
     onlyDue &&
       node(
