@@ -201,9 +201,7 @@ class Failed(unittest.TestCase):
         done = holdfast("schedule", "cancel", q.name, "--key", "k", "--include-ready")
         self.assertEqual((done.returncode, done.stdout), (1, "3 messages of key k: cancelled, 1 left\n"))
         self.assertRegex(done.stderr, "holds needs revoke")
-        self.assertEqual(
-            cli("schedule", "cancel", q.name, "--key", "k", "--revoke"), "1 message of key k: cancelled\n"
-        )
+        self.assertEqual(cli("schedule", "cancel", q.name, "--key", "k", "--revoke"), "1 message of key k: cancelled\n")
 
     def test_a_replay_says_how_many_unique_jobs_it_skipped(self):
         q = Queue(dedup_mode="until_done", retain_acked="1h")
