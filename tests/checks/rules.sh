@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# The two tables of docs/test-reference.md name tests that exist:
+# Two tables name tests that exist:
 #
-# - "Every rule and the test that proves it";
-# - "Cases from elsewhere": there a test carries the id of its case in its name (l05_...), and a
-#   case that does not apply says why after `none:`.
+# - the rules in tests/checks/rules.md;
+# - "Cases from elsewhere" in docs/test-reference.md: there a test carries the id of its case in its name (l05_...), and
+#   a case that does not apply says why after `none:`.
 #
 # A test is `program:function`: a function of tests/*/program.c that cmocka calls, or main. Ids are unique. A row
 # without a test has `-` in its place. For a rule that is an error; for a case it is counted and printed, and an
@@ -32,7 +32,7 @@ table()
     while IFS= read -r line; do
         case $line in
         "$2") on=yes; continue ;;
-        '## '*) on=no ;;
+        "${2%% *} "*) on=no ;;
         esac
         [[ $on = yes && $line =~ ^\|\ ([A-Z]-[0-9]+|[0-9.]+)\ \|.*\|\ ([^|]*)\ \|$ ]] || continue
         id=${BASH_REMATCH[1]} rest=${BASH_REMATCH[2]} lower=${id,,}
@@ -56,6 +56,6 @@ table()
     [ $kind = case ] && [ "$PROVEN" = no ] || [ ${#missing[@]} = 0 ] || refuse "each $kind needs a test"
 }
 
-table docs/test-reference.md '## Every rule and the test that proves it' rule
+table tests/checks/rules.md '# Every rule and the test that proves it' rule
 table docs/test-reference.md '## Cases from elsewhere' case
 exit $bad
