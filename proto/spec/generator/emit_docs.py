@@ -139,5 +139,4 @@ def emit(spec: Spec, root: Path) -> list[Output]:
         region("error fields", record_blocks(spec.error, "", set())),
         region("operations", operations),
         region("shared responses", answers),
-        region("fields", [table(("number", "field", "type"), ((f.number, f.name, f.type) for f in spec.fields))]),
     ]

@@ -211,20 +211,6 @@ static void every_operation_is_documented(void **state)
     }
 }
 
-/* The table of fields is the table of the program, row by row. */
-static void the_field_table_is_documented(void **state)
-{
-    struct rows rows;
-
-    (void)state;
-    rows_begin(&rows);
-#define X(name, number, printed, type)                                                 \
-    fprintf(rows.file, "| %u | %s | %s |\n", number, printed, type);
-    FIELD_MAP(X)
-#undef X
-    rows_check(&rows, "## Every field", "proto/spec");
-}
-
 static const char *class_name(enum status_class class)
 {
     switch (class) {
@@ -469,7 +455,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_is_documented),
         cmocka_unit_test(every_operation_is_documented),
-        cmocka_unit_test(the_field_table_is_documented),
         cmocka_unit_test(the_statuses_are_documented),
         cmocka_unit_test(the_limits_are_documented),
         cmocka_unit_test(the_queue_attributes_are_documented),

@@ -167,7 +167,7 @@ class Generator(unittest.TestCase):
 
     def test_a_missing_marker_is_reported(self):
         page = self.root / "docs/protocol.md"
-        page.write_text(page.read_text().replace("<!-- END fields -->", ""))
+        page.write_text(page.read_text().replace("<!-- END statuses -->", ""))
         self.assert_rejected("docs/protocol.md: expected one pair of comment lines")
 
     def test_stale_files_are_named_with_the_command_that_rewrites_them(self):
