@@ -28,11 +28,9 @@ validation:
   unrecognized_links: warn
   anchors: warn
 
-# docs/options/README.md lists the options. The other two pages only keep old links working.
+# docs/options/README.md lists the options.
 not_in_nav: |
   /docs/options/*.md
-  /docs/alternatives.md
-  /docs/terms.md
 
 nav:
   - Start:
