@@ -329,7 +329,7 @@ static const struct field op_queue_create_fields[] = {
      .meaning = "internal to the cluster; rejected in a request"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_queue_create, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_FROM_FIRST, .kind = KIND_BOOL,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(9),
      .offset = offsetof(struct op_queue_create, from_first), .high = 1,
@@ -740,10 +740,10 @@ static const struct field op_send_fields[] = {
      .meaning = "store the messages as parked, except those that are delayed or have a `dedup_id`"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_send, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_send, overfill), .high = 1,
-     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
+     .meaning = "for workers: [exceed](limits.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
 };
 
 static uint64_t op_send_present(const void *base)
@@ -1381,10 +1381,10 @@ static const struct field op_publish_fields[] = {
      .meaning = "only in the log: the publisher, if the messages are to store it"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_publish, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_publish, overfill), .high = 1,
-     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
+     .meaning = "for workers: [exceed](limits.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
     {.number = FIELD_HISTORY, .kind = KIND_BOOL,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_publish, history), .high = 1,
@@ -1725,7 +1725,7 @@ static const struct field op_topic_create_fields[] = {
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_topic_create, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static uint64_t op_topic_create_present(const void *base)
@@ -1836,7 +1836,7 @@ static const struct field op_topic_subscribe_fields[] = {
      .meaning = "for gateways: if the subscription is new, send `queue` copies of this queue's ready messages in the same step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that `queue` rejects are left out"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_topic_subscribe, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_HISTORY, .kind = KIND_BOOL,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_subscribe, history), .high = 1,
@@ -2753,10 +2753,10 @@ static const struct field op_topic_prepare_fields[] = {
      .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, overfill), .high = 1,
-     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full subscriber"},
+     .meaning = "for workers: [exceed](limits.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full subscriber"},
 };
 
 static uint64_t op_topic_prepare_present(const void *base)
@@ -3208,7 +3208,7 @@ static const struct field op_freeze_fields[] = {
      .meaning = "name of the topic"},
     {.number = FIELD_FEATURE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_freeze, feature), .low = 1, .high = 32,
-     .meaning = "the name of a logged operation, such as `USER_SET`, or of a [timer](semantics.md#frozen-features)"},
+     .meaning = "the name of a logged operation, such as `USER_SET`, or of a [timer](frozen.md#frozen-features)"},
     {.number = FIELD_REASON, .kind = KIND_TEXT,
      .flags = FIELD_CUT | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_freeze, reason), .high = 400,
@@ -3653,7 +3653,7 @@ static const struct field op_bundle_open_fields[] = {
      .meaning = "the bundle is abandoned unless it is closed within this many ms; default one day"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_bundle_open, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static uint64_t op_bundle_open_present(const void *base)
@@ -3682,7 +3682,7 @@ static const struct field op_bundle_close_fields[] = {
      .meaning = "the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_bundle_close, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](limits.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static uint64_t op_bundle_close_present(const void *base)
@@ -4443,7 +4443,7 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_FROZEN_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_queue_info, frozen_at), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "Unix ms when it was [frozen](semantics.md#frozen-queues); 0 or absent = it is not frozen"},
+     .meaning = "Unix ms when it was [frozen](frozen.md#frozen-queues); 0 or absent = it is not frozen"},
     {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
      .offset = offsetof(struct op_queue_info, frozen_reason),
      .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
@@ -4467,7 +4467,7 @@ static const struct field op_queue_info_fields[] = {
      .meaning = "at most this many messages wait for it in its [topic's history](rocketmq.md#the-history-of-a-topic); `ready` includes them, except after a reset"},
     {.number = FIELD_MAY_REST, .kind = KIND_BOOL,
      .offset = offsetof(struct op_queue_info, may_rest), .high = 1,
-     .meaning = "it is a consumer group that leaves its topic's subscribers while it is [absent](rocketmq.md#absent-groups)"},
+     .meaning = "it is a consumer group that leaves its topic's subscribers while it is [absent](rocketmq-reference.md#absent-groups)"},
 };
 
 static uint64_t op_queue_info_present(const void *base)
@@ -5790,7 +5790,7 @@ static const struct field op_topic_info_fields[] = {
     {.number = FIELD_FROZEN_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_topic_info, frozen_at), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "Unix ms when it was [frozen](semantics.md#frozen-queues); 0 or absent = it is not frozen"},
+     .meaning = "Unix ms when it was [frozen](frozen.md#frozen-queues); 0 or absent = it is not frozen"},
     {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
      .offset = offsetof(struct op_topic_info, frozen_reason),
      .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},

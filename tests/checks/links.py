@@ -15,10 +15,9 @@ def prose(page):
 
 
 def anchors(page):
-    """The anchors that GitHub gives to the headings, and those that keep the links to a moved section working."""
+    """The anchors that GitHub gives to the headings."""
     headings = re.findall(r"^#+ (.*)$", prose(page), re.M)
-    moved = re.findall(r'<a id="([^"]+)">', prose(page))
-    return {*moved, *(re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings)}
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def broken_links(page):

@@ -306,8 +306,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "InUse if it has skipped as many as it may visit.\n"
         "\n"
         "A consumer group that keeps no acked messages gets them from its topic's history instead: see TOPIC_HISTORY. It gets\n"
-        "all that were due since `from` and `due_from`, and routed before `to`. So does a [reset](rocketmq.md#resetting-a-group)\n"
-        "of one that keeps them: a request without `to`, whose `due_from` is above 0 and not before `from`.\n"
+        "all that were due since `from` and `due_from`, and routed before `to`. So does a\n"
+        "[reset](rocketmq-reference.md#resetting-a-group) of one that keeps them: a request without `to`, whose `due_from` is\n"
+        "above 0 and not before `from`.\n"
         "`id` can also be that of a message in the history, as TOPIC_SEARCH returns it. The group then gets a\n"
         "new copy behind its backlog, unless its subscription has a filter. Any other replay by `id` needs `retain_acked`.\n"
         "\n"
@@ -888,7 +889,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
     },
     [OP_FREEZE] = {
         "Frozen",
-        "[Freeze](semantics.md#frozen-queues) a queue, a topic or a feature",
+        "[Freeze](frozen.md#frozen-queues) a queue, a topic or a feature",
         "Give exactly one of the three. The messages of a\n"
         "frozen queue are kept, no command or timer touches them, and requests for it fail with Frozen. If it is frozen\n"
         "already, its time and reason stay as they are.\n"
