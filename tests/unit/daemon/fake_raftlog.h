@@ -618,6 +618,12 @@ bool machine_was_cancelled(struct machine *m, uint64_t id)
     return false;
 }
 
+const char *machine_ensure_changes(struct machine *m, const struct op_queue_create *op)
+{
+    (void)m, (void)op;
+    return NULL;
+}
+
 bool machine_knows_consumer(struct machine *m, struct slice session)
 {
     (void)m, (void)session;
