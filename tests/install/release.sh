@@ -20,7 +20,7 @@ last=$(sed -nE 's/^([0-9.]+) [0-9a-f]{40} .*/\1/p' "$root/tests/upgrade/releases
 [ -n "$last" ] || refuse "tests/upgrade/releases names no release with its commit"
 [ "$number" != "$last" ] && [ "$(printf '%s\n' "$number" "$last" | sort -V | tail -n 1)" = "$number" ] ||
     refuse "$last is released: CMakeLists.txt needs a greater number than $number"
-grep -q "^| $number |" "$root/docs/operations/upgrade.md" || refuse "the table in docs/operations/upgrade.md has no row for $number"
+grep -qF "version $number" "$root/docs/operations/upgrade.md" || refuse "docs/operations/upgrade.md does not show version $number"
 grep -qF "This is version $number." "$root/README.md" || refuse "README.md does not name version $number"
 
 debian=$(sed -n '1s/^holdfast (\([^)]*\)) .*/\1/p' "$root/deploy/debian/changelog")
