@@ -527,27 +527,40 @@ void apply_queue_purge_group(struct machine *m, const struct apply *a)
     m->chain = machine_mix(m->chain, p.removed);
 }
 
+static void add_group_range(const struct queue *q, uint32_t phase, const struct next *n,
+                            struct place_ranges *out)
+{
+    uint8_t key[GROUPED_KEY_BYTES];
+
+    if (phase == GROUP_LEFT) {
+        place_ranges_add(out, q, TREE_READY,
+                         ready_key(key, q->number, (uint32_t)n->priority, n->time_ms, n->id));
+    } else if (phase % GROUP_PHASES == GROUP_READY) {
+        place_ranges_add(out, q, TREE_READY,
+                         grouped_key(key, q->number, n->priority, n->time_ms, n->id));
+    } else if (phase % GROUP_PHASES == GROUP_PARKED) {
+        place_ranges_add(out, q, TREE_PARKED, parked_key(key, q->number, n->time_ms, n->id));
+    } else {
+        const enum lane lane = phase % GROUP_PHASES == GROUP_LEASED ? LANE_LEASE : LANE_SCHEDULED;
+
+        place_ranges_add(out, q, TREE_DUE, due_key(key, q->number, lane, n->time_ms, n->id));
+    }
+}
+
 void purge_group_ranges(struct machine *m, const struct queue *q,
                         const struct op_queue_purge_group *op, struct place_ranges *out)
 {
+    static const uint32_t searches[] = {GROUP_LEASED, GROUP_SCHEDULED, GROUP_PARKED, GROUP_LEFT};
     struct purge p = {.m = m};
-    const struct next *n = &p.next;
-    uint8_t key[GROUPED_KEY_BYTES];
 
-    if (op->cursor.data == NULL || !is_group_cursor(m, op->cursor)) {
-        return;
+    if (op->cursor.data != NULL && is_group_cursor(m, op->cursor)) {
+        begin(&p, op->cursor);
+        add_group_range(q, p.phase, &p.next, out);
     }
-    begin(&p, op->cursor);
-    if (p.phase == GROUP_LEFT) {
-        place_ranges_add(out, q, TREE_READY,
-                         ready_key(key, q->number, (uint32_t)n->priority, n->time_ms, n->id));
-    } else if (p.phase % GROUP_PHASES == GROUP_READY) {
-        place_ranges_add(out, q, TREE_READY,
-                         grouped_key(key, q->number, n->priority, n->time_ms, n->id));
-    } else if (p.phase % GROUP_PHASES == GROUP_SCHEDULED) {
-        place_ranges_add(out, q, TREE_DUE,
-                         due_key(key, q->number, LANE_SCHEDULED, n->time_ms, n->id));
-    } else if (p.phase % GROUP_PHASES == GROUP_PARKED) {
-        place_ranges_add(out, q, TREE_PARKED, parked_key(key, q->number, n->time_ms, n->id));
+    /* The step goes on with the later searches, from their beginnings. */
+    for (size_t i = 0; i < sizeof searches / sizeof searches[0]; i++) {
+        if (p.phase < GROUP_LEFT && p.phase % GROUP_PHASES < searches[i]) {
+            add_group_range(q, searches[i], &(struct next){0}, out);
+        }
     }
 }

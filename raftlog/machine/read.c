@@ -884,8 +884,13 @@ void read_peek_ranges(const struct queue *q, const struct op_peek *op, struct pl
     uint8_t from[DUE_KEY_BYTES];
     struct range r;
 
-    if (op->retry || (op->state == MESSAGE_READY && op->group.len > 0) ||
-        !range_of(q, op->state, &r)) {
+    if (op->retry || !range_of(q, op->state, &r)) {
+        return;
+    }
+    if (op->state == MESSAGE_READY && op->group.len > 0) { /* Those that have left their group. */
+        place_ranges_add(out, q, r.tree,
+                         op->cursor.len == READY_KEY_BYTES ? op->cursor
+                                                           : slice_of(r.prefix, r.prefix_len));
         return;
     }
     place_ranges_add(out, q, r.tree,

@@ -59,8 +59,8 @@ static struct slice customer_of(struct machine *m, uint64_t id, const struct slo
         return (slot->flags & SLOT_TENANT) != 0 ? tenant_convert_name(name, room)
                                                 : name;
     }
-    if (m->level >=
-        LEVEL_ONE_CUSTOMER) { /* It may have left its group: see partition.h. */
+    /* Only a delivery can have taken it out of its group: see partition.h. */
+    if (m->level >= LEVEL_ONE_CUSTOMER && slot->epoch != 0) {
         store_expect(m->store, message_field(m->store, id, FIELD_GROUP, room,
                                              LIMIT_GROUP, &name) == HF_OK);
     }
