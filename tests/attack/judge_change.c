@@ -52,6 +52,39 @@ static bool was_given_back(const struct message *m, const struct event *d)
     return false;
 }
 
+/* Whether the lease may have reached its deadline by then; 0 is an unknown time. An extend can also
+ * shorten it. */
+static bool may_have_expired(const struct message *m, const struct event *d, int64_t cluster_ms)
+{
+    int64_t deadline_ms = d->told_ms;
+    uint64_t index = d->index;
+
+    for (size_t i = 0; i < m->count; i++) {
+        const struct event *e = m->events[i];
+
+        /* The event of a heartbeat has no exact deadline. */
+        if (e->kind != EVENT_EXTEND || e->epoch != d->epoch || (e->flags & EVENT_KEPT) != 0) {
+            continue;
+        }
+        if (e->status == HF_E_UNKNOWN_OUTCOME) {
+            return true;
+        }
+        if (e->status == HF_OK && e->index >= index) {
+            deadline_ms = e->index > index || e->told_ms < deadline_ms ? e->told_ms : deadline_ms;
+            index = e->index;
+        }
+    }
+    return cluster_ms == 0 || deadline_ms <= cluster_ms;
+}
+
+/* `include_ready` covers a message that is ready again, but never one that is leased. */
+static bool may_cancel_delivered(const struct message *m, const struct event *d,
+                                 const struct event *cancel)
+{
+    return (cancel->flags & EVENT_REVOKE) != 0 || was_given_back(m, d) ||
+           ((cancel->flags & EVENT_READY_TOO) != 0 && may_have_expired(m, d, cancel->cluster_ms));
+}
+
 static void judge_cancelled(const struct message *m, const struct event *cancel)
 {
     const struct event *last =
@@ -73,8 +106,7 @@ static void judge_cancelled(const struct message *m, const struct event *cancel)
     }
     if (last != NULL && last->asked_ms > cancel->got_ms) {
         accuse(m, "epoch %u was asked for after it had been cancelled", last->epoch);
-    } else if (last != NULL && (cancel->flags & EVENT_REVOKE) == 0 &&
-               !was_given_back(m, last)) {
+    } else if (last != NULL && !may_cancel_delivered(m, last, cancel)) {
         accuse(m, "cancelled although epoch %u had been handed out", last->epoch);
     }
 }

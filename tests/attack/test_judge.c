@@ -1367,6 +1367,16 @@ static void cancelled_and_handed_out(void **state)
     add_in(c, a_settle(EVENT_FAIL, 0, 1100, 1, HF_OK), PLANS);
     add(c, a_change(EVENT_CANCEL, 1200, HF_OK, MESSAGE_SCHEDULED));
     assert_passes(c);
+    for (int i = 0; i < 4; i++) { /* Only include_ready takes it, and only after its lease. */
+        const bool has_expired = i % 2 != 0, includes_ready = i >= 2;
+        struct event e = a_change(EVENT_CANCEL, has_expired ? 2500 : 1500, HF_OK, MESSAGE_READY);
+
+        e.flags = includes_ready ? EVENT_READY_TOO : 0;
+        planned(c);
+        add_in(c, a_delivery(0, 1000, 1, 1, 1000), PLANS);
+        add(c, e);
+        assert_int_equal(found(c), has_expired && includes_ready ? 0 : 1);
+    }
 }
 
 static void cancelled_twice_or_acked(void **state)
