@@ -324,7 +324,7 @@ if [ "$level" -ge 2 ]; then
         receipt_of sqs
         settle sqs ack "$receipt" '"any_delivery": true'
         api replay '{"queue": "sqs", "from": 0, "due_from": 0}'
-        settle sqs release "$(receipt_of sqs)" '"backoff": true'
+        settle sqs fail "$(receipt_of sqs)" '"backoff": true'
         # A receive that is cancelled, and then its message; a lease of a redelivery; the next of a group, by id.
         hf queue create returned lease=12h
         hf send returned "cancelled after its return" --key k

@@ -144,6 +144,21 @@ static json_t *without_times(json_t *value)
     return value;
 }
 
+/* Where today's nodes show a default that the changelog announces, put that of the release. */
+static void restore_default(json_t *line, const json_t *released, const char *name,
+                            const char *today, const char *then)
+{
+    json_t *const now_value = json_loads(today, JSON_DECODE_ANY, NULL);
+    json_t *const then_value = json_loads(then, JSON_DECODE_ANY, NULL);
+
+    if (json_equal(json_object_get(line, name), now_value) &&
+        json_equal(json_object_get(released, name), then_value)) {
+        json_object_set(line, name, then_value);
+    }
+    json_decref(now_value);
+    json_decref(then_value);
+}
+
 /* Nodes of today show attributes that a queue of the release cannot have: leave out what
  * its nodes do not show. (upgrade_stored notices an attribute that is lost.) */
 static json_t *of_the_release(json_t *line, const json_t *released)
@@ -161,6 +176,8 @@ static json_t *of_the_release(json_t *line, const json_t *released)
             }
         }
     }
+    restore_default(attributes, known, "retry_max", "3600000", "60000");
+    restore_default(line, released, "catch_up", "\"one\"", "\"skip\"");
     return without_times(line);
 }
 
