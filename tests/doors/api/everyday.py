@@ -132,8 +132,11 @@ class Routes(unittest.TestCase):
         self.ok("modify", json.dumps({"queue": queue, "kind": "cancel", "key": "a"}), 400)
         self.assert_error(f"queues/{queue}/cancel", 400, "InvalidArgument")
         self.ok(f"queues/{queue}/release?receipt={self.receive(queue)['receipt']}")
-        self.assert_error(f"queues/{queue}/cancel?key=a&include_ready", 409, "InvalidArgument")
+        self.assert_error(f"queues/{queue}/cancel?key=a", 409, "InvalidArgument")
         self.assertEqual(self.ok(f"queues/{queue}/cancel?key=a&include_returned")["count"], 1)
+        self.send(queue, "key=a")
+        self.ok(f"queues/{queue}/release?receipt={self.receive(queue)['receipt']}")
+        self.assertEqual(self.ok(f"queues/{queue}/cancel?key=a&include_ready")["count"], 1)
 
     def test_a_duration_needs_a_unit(self):
         queue = create("units")
