@@ -321,7 +321,7 @@ static const struct tool_flag explain_flags[] = {
 
 #define ERROR_FLAG                                                                     \
     {"error", "ERROR", false, "the messages with this error: its ID as listed, or any " \
-                              "part of its text"}
+                              "part of its text outside the stack trace"}
 
 #define RETRYING_FLAG                                                                  \
     {"retrying", NULL, false, "the messages that wait for a retry, instead of the dead letters"}
