@@ -94,7 +94,7 @@ enum node_frame {
     FRAME_KNOCK_ANSWER = 11,
     FRAME_RESTORED = 12, /* see rivals.h */
     FRAME_RESTORED_ANSWER = 13,
-    FRAME_FORMER_KNOCK = 14 /* the knock of a disk that was a member, and has its data */
+    FRAME_FORMER_KNOCK = 14 /* A former member that still has its data asks to join. */
 };
 
 enum member_op_kind {
