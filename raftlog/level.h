@@ -161,6 +161,7 @@
  *      a cancel with `include_ready` covers every ready message
  *      all commands select the same messages by group (lease/group_select.h)
  *      a retry takes its place by the time at which it is ready again (lease/requeue.h)
+ *      priorities and filters apply within a group without an order (lease/candidate.h)
  *      the default of `retry_max` is an hour (a minute before)
  *      a firing that a paused or full queue rejects stays due; its send time is the planned one
  *      a RECUR_SET without `catch_up` means one (skip before)

@@ -8,6 +8,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/message.h"
@@ -62,7 +63,7 @@ static const struct {
     [TREE_QUEUESUB] = {4 + 1, 4 + LIMIT_QUEUE_NAME, 1, 1 + LIMIT_TOPIC_LABELS_BYTES},
     [TREE_SHARED] = {8, 8, 4, 4},
     [TREE_GROUP] = {4 + 1, 4 + LIMIT_GROUP, GROUP_RECORD_BYTES, GROUP_RECORD_BYTES_MAX},
-    [TREE_HEAD] = {24, 24, 8 + 1, 8 + LIMIT_GROUP},
+    [TREE_HEAD] = {4 + 1, CANDIDATE_KEY_MAX, 8, CANDIDATE_VALUE_MAX},
     [TREE_HELD] = {HELD_KEY_BYTES, HELD_KEY_BYTES, 16, 16},
     [TREE_TAGGED] = {4 + 1 + 20, 4 + 1 + LIMIT_TAG + 20, 1, 8},
     [TREE_REDRIVE] = {8, 8, 126, ANY},
@@ -198,6 +199,10 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return is_time(key.data + 4) && is_slot(value);
     case TREE_QUEUE:
         return queue_is_hot_length(value.len);
+    case TREE_HEAD:
+        return (bytes_get_u32(key.data) & GROUPED_BIT) != 0
+                   ? candidate_is_sound(key, value)
+                   : key.len == READY_KEY_BYTES && is_within(value.len, 8 + 1, 8 + LIMIT_GROUP);
     case TREE_GROUP_RATE:
         return group_rate_is_sound(key, value);
     case TREE_DEFERRED:

@@ -22,6 +22,7 @@
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/routing/publisher.h"
 #include "raftlog/machine/frozen/owner.h"
@@ -1188,6 +1189,9 @@ int machine_verify(struct machine *m, char *why, size_t size)
     }
     if (rc == HF_OK) {
         rc = group_rate_verify(m, v.view, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = candidate_verify(m, v.view, why, size);
     }
     if (rc == HF_OK) {
         rc = recur_verify(m, v.view, why, size);

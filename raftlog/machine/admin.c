@@ -12,6 +12,7 @@
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/group_delay.h"
 #include "raftlog/machine/cost/steps.h"
@@ -244,6 +245,7 @@ int check_queue_set(struct machine *m, const struct op_queue_set *op,
 
 void admin_configure(struct machine *m, struct queue *q, const struct queue_config *config)
 {
+    const bool has_fair_changed = q->config.value[QUEUE_fair] != config->value[QUEUE_fair];
     bool takes_turns;
     bool regroup;
     bool single;
@@ -253,7 +255,7 @@ void admin_configure(struct machine *m, struct queue *q, const struct queue_conf
         (q->config.value[QUEUE_max_inflight_per_group] !=
              config->value[QUEUE_max_inflight_per_group] ||
          q->config.value[QUEUE_group_order] != config->value[QUEUE_group_order] ||
-         q->config.value[QUEUE_fair] != config->value[QUEUE_fair] ||
+         has_fair_changed ||
          q->config.value[QUEUE_on_group_dead] != config->value[QUEUE_on_group_dead]);
     single = q->config.value[QUEUE_single_active_consumer] != 0;
     if (q->push_version != 0 &&
@@ -277,6 +279,7 @@ void admin_configure(struct machine *m, struct queue *q, const struct queue_conf
         q->flags |= QUEUE_SWEEPING; /* its walk reviews the others */
         sweep_restart(m, q);
     }
+    candidate_prepare(m, q, has_fair_changed);
     if (takes_turns) {
         group_plain_turn(q);
     }

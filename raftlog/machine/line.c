@@ -9,6 +9,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/rules/filter.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/routing/tags.h"
 
@@ -34,7 +35,11 @@ static bool has_turn_before(const struct queue *q, const struct spot *a,
         int64_t x = a->is_head ? a->at : (int64_t)q->plain_turn;
         int64_t y = b->is_head ? b->at : (int64_t)q->plain_turn;
 
-        return x < y;
+        if (x != y || a->group == 0 || b->group == 0) {
+            return x < y;
+        }
+        /* The candidates of one group share its turn. */
+        return a->position_ms != b->position_ms ? a->position_ms < b->position_ms : a->id < b->id;
     }
     return a->at != b->at ? a->at < b->at : a->id < b->id;
 }
@@ -67,7 +72,9 @@ static int64_t risen(struct machine *m, const struct queue *q, const struct spot
     if (step == 0) {
         return one->priority;
     }
-    if (is_fair(q) && one->is_head && line_group(m, q, one, copy, &name)) {
+    if (one->group != 0) {
+        position_ms = one->position_ms;
+    } else if (is_fair(q) && one->is_head && line_group(m, q, one, copy, &name)) {
         position_ms = group_head_position(m, q, name, one->id);
     }
     return (int64_t)rank_priority(one->priority) -
@@ -121,6 +128,7 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
     *l = (struct line){
         .m = m,
         .q = q,
+        .has_candidates = candidate_is_in_use(q),
         .rows = q->config.value[QUEUE_priority_aging] != 0 ? LIMIT_PRIORITY : 1};
     while (!open && filter_next(&rest, &tag)) {
         tags++;
@@ -142,7 +150,7 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
 }
 
 /* The first of a part, from a priority on. */
-static struct spot first_from(const struct line *l, const struct line_part *part,
+static struct spot first_from(struct line *l, const struct line_part *part,
                               uint32_t priority)
 {
     struct spot one = {.is_head = part->heads};
@@ -152,6 +160,9 @@ static struct spot first_from(const struct line *l, const struct line_part *part
 
     if (part->heads && l->q->heads == 0) {
         return one;
+    }
+    if (part->heads && l->has_candidates) {
+        return candidate_first(l, part->tag, priority);
     }
     if (part->tag.data != NULL) {
         return tags_first(l->m, l->q->number, part->tag, part->heads, priority);
@@ -214,6 +225,8 @@ bool line_next(struct line *l, struct spot *out)
     if (l->last != NULL) {
         l->last->stale = true;
         l->last = NULL;
+    } else if (l->has_candidates) { /* This is the first call. No group opens during a receive. */
+        candidate_wake(l);
     }
     for (uint32_t i = 0; i < l->count; i++) {
         if (l->parts[i].stale) {
@@ -229,7 +242,7 @@ bool line_next(struct line *l, struct spot *out)
         }
     }
     *out = best;
-    return best.found && store_status(l->m->store) == HF_OK;
+    return best.found && !l->cut_short && store_status(l->m->store) == HF_OK;
 }
 
 /* The greatest key of the queue in `tree` that is less than `bound`. The store has no cursor
@@ -268,7 +281,7 @@ bool line_before(struct line *l, const struct spot *bound, struct spot *out)
 
     bound = bound != NULL ? bound : &end;
     (void)ready_key(limit, l->q->number, bound->priority, bound->at, bound->id);
-    out->found = key_before(l->m->store, TREE_READY, limit, plain);
+    *out = (struct spot){.found = key_before(l->m->store, TREE_READY, limit, plain)};
     out->is_head = key_before(l->m->store, TREE_HEAD, limit, head) &&
                    (!out->found || memcmp(head, plain, sizeof head) > 0);
     out->found = out->found || out->is_head;
@@ -309,6 +322,16 @@ bool line_after(struct machine *m, const struct queue *q, const struct spot *bou
     return out->found && store_status(m->store) == HF_OK;
 }
 
+/* The group's other candidates are outdated if it has closed or got a new turn. */
+static void review_candidates(struct line *l, const struct group *g)
+{
+    for (struct line_part *part = l->parts; g->known && part < l->parts + l->count; part++) {
+        for (const struct spot *one = part->first; one < part->first + l->rows; one++) {
+            part->stale |= one->group == g->number && !candidate_is_current(l->q, g, one);
+        }
+    }
+}
+
 void line_moved(struct line *l, struct slice group)
 {
     uint8_t copy[LIMIT_TAG];
@@ -316,6 +339,10 @@ void line_moved(struct line *l, struct slice group)
     struct group g;
 
     group_load(l->m, l->q, group, &g);
+    if (l->has_candidates) {
+        review_candidates(l, &g);
+        return;
+    }
     if (g.open && g.head_tagged &&
         message_field(l->m->store, g.head_id, FIELD_TAG, copy, sizeof copy, &tag) !=
             HF_OK) {

@@ -6,7 +6,10 @@
  * priority_aging the first of each priority is compared by what waiting has made of it.
  *
  * With a filter the line is the same one without those whose tag does not pass
- * (tags.h): what remains keeps its order, and nothing else is looked at. */
+ * (tags.h): what remains keeps its order, and nothing else is looked at.
+ *
+ * If the groups have no order, line_next gives their candidates instead of their heads
+ * (lease/candidate.h). */
 #ifndef HF_RAFTLOG_LINE_H
 #define HF_RAFTLOG_LINE_H
 
@@ -19,6 +22,9 @@ struct spot {
     uint32_t priority;
     int64_t at; /* its position; of a head with fair: its turn */
     uint64_t id;
+    /* Only for a candidate, which counts as a head: the number of its group, and its position. */
+    uint64_t group;
+    int64_t position_ms;
 };
 
 struct line {
@@ -28,6 +34,9 @@ struct line {
     uint32_t count;
     uint32_t rows;          /* priorities that are told apart: one, or all with aging */
     struct line_part *last; /* where the last one came from */
+    bool has_candidates;
+    uint32_t moves; /* How many outdated candidates it has moved. */
+    bool cut_short; /* The entry's allowance does not cover a further move. */
 };
 
 /* For one command: lives in its arena. The filter was checked. `whole`: every head passes it.
@@ -36,7 +45,8 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
                struct slice filter, bool whole);
 
 /* The first one. What the call before gave has been taken or removed meanwhile, and of
- * the rest nothing has changed but what line_moved was told. False: nobody is left. */
+ * the rest nothing has changed but what line_moved was told. False: nobody is left, or
+ * the line is cut short. */
 bool line_next(struct line *l, struct spot *out);
 /* The last one before `bound` by priority, place and id, or with NULL the last of all. The
  * line has no filter. False: there is none. It takes a few hundred seeks. */

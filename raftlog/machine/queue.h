@@ -77,6 +77,8 @@ enum lane {
 #define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */
 #define QUEUE_PUBLISHER_ONLY 0x40000u /* of the latter: routing/publisher.h */
 #define QUEUE_ROUTED  0x80000u /* it holds the history of a topic (routing/topic_history.h) */
+#define QUEUE_CANDIDATES         0x1000000u /* lease/candidate.h, from level 11 on */
+#define QUEUE_CANDIDATES_PARTIAL 0x2000000u
 #define QUEUE_HOLDING  (QUEUE_TIMERS | QUEUE_PREPARED | QUEUE_ROUTED)
 
 #define QUEUE_HOT_BYTES      256u

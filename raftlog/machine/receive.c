@@ -10,6 +10,7 @@
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/filter.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/partition.h"
@@ -230,7 +231,7 @@ static uint64_t longest_run(const struct op_receive *op, const struct queue *q)
                : op->max_run;
 }
 
-/* A run of one group: from its first ready message on, as long as what follows passes the filter. */
+/* A run of one group: from the start of its room on, as long as what follows passes the filter. */
 static void take_of_group(struct taking *t, struct queue *q, const struct group *group,
                           struct group_room room, uint64_t limit)
 {
@@ -249,7 +250,8 @@ static void take_of_group(struct taking *t, struct queue *q, const struct group 
     limit = rate < limit ? rate : limit;
     while (may_go_on(t) && t->count - begin < limit &&
            store_seek_within(t->m->store, TREE_READY,
-                             grouped_key(from, q->number, g.number, 0, 0), &key, &value) &&
+                             grouped_key(from, q->number, g.number, room.from_ms, room.from_id),
+                             &key, &value) &&
            key.len == GROUPED_KEY_BYTES && memcmp(key.data, from, 12) == 0 &&
            group_room_covers(&room, key)) {
         uint32_t removed = t->removed;
@@ -274,6 +276,20 @@ static void take_of_group(struct taking *t, struct queue *q, const struct group 
     }
 }
 
+/* A candidate is taken alone, because the next message may be that of any group. */
+static struct group_room room_of(const struct taking *t, const struct queue *q,
+                                 const struct group *g, const struct spot *head)
+{
+    if (head->group == 0) {
+        return group_room(t->m, q, g, t->a->request->receive.independent);
+    }
+    return (struct group_room){.count = 1,
+                               .from_ms = head->position_ms,
+                               .from_id = head->id,
+                               .position_ms = head->position_ms,
+                               .id = head->id + 1};
+}
+
 static void take_run(struct taking *t, struct queue *q, struct line *line,
                      const struct spot *head, uint64_t limit)
 {
@@ -284,18 +300,18 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     struct group g = {.known = false};
     bool should_close;
 
-    if (line_group(t->m, q, head, copy, &name)) {
+    if (head->group != 0 ? group_name_of(t->m, head->id, copy, &name)
+                         : line_group(t->m, q, head, copy, &name)) {
         group_load(t->m, q, name, &g);
     }
-    if (!g.known || !g.open || g.head_id != head->id) {
+    if (!g.known || !g.open || (head->group == 0 && g.head_id != head->id)) {
         line_drop(line, head);
         count_removed(t, 1, 0);
         return;
     }
     should_close = group_should_close(t->m, q, &g);
     if (!should_close || t->m->level < 6) {
-        take_of_group(t, q, &g, group_room(t->m, q, &g, t->a->request->receive.independent),
-                      limit);
+        take_of_group(t, q, &g, room_of(t, q, &g, head), limit);
     }
     t->full = t->full || (t->a->request->receive.partitioned && t->count > 0);
     if (t->count == begin && t->removed == before && !t->full && !t->is_barred) {
@@ -365,6 +381,7 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
     struct line line;
     struct spot first;
 
+    candidate_prepare(t->m, q, false);
     if (!line_open(&line, t->m, q, filter,
                    tenant_allows_whole(q, t->a->request->receive.whole))) {
         return;
@@ -373,7 +390,8 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
         if (!line_next(&line, &first)) {
             /* I1. A filter leaves some of them out. */
             store_expect(t->m->store,
-                         !filter_is_open(filter) || queue_available(q) == 0);
+                         !filter_is_open(filter) || queue_available(q) == 0 || line.cut_short);
+            t->cut_short = line.cut_short;
             return;
         }
         if (!take_spot(t, q, &line, &first, limit - (t->count - begin))) {
@@ -391,7 +409,8 @@ static void take_partition(struct taking *t, struct queue *q, uint64_t limit)
     if (receipt.data == NULL) {
         take_ordered(t, q, limit);
     } else if (partition_find_run(t->m, q, receipt, &g)) {
-        take_of_group(t, q, &g, (struct group_room){LIMIT_BATCH, INT64_MAX, 0}, limit);
+        take_of_group(t, q, &g, (struct group_room){.count = LIMIT_BATCH, .position_ms = INT64_MAX},
+                      limit);
         t->full = t->full || t->count > 0;
     }
 }
@@ -669,5 +688,5 @@ bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
     }
     return filter_is_open(filter) ||
            (q != NULL && tenant_allows_whole(q, whole) && q->heads > 0) ||
-           tags_any(m, queue, filter);
+           tags_any(m, queue, filter) || (q != NULL && candidate_may_pass(m, q, filter));
 }

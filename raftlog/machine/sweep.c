@@ -7,6 +7,7 @@
 #include "raftlog/machine/history/history.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/cost/steps.h"
@@ -25,6 +26,7 @@ enum phase {
     PHASE_GROUP,
     PHASE_ACKED,
     PHASE_RETRYING,
+    PHASE_CANDIDATES,
     PHASES
 };
 
@@ -37,6 +39,7 @@ static const struct {
     [PHASE_HEAD] = {TREE_HEAD, 0},   [PHASE_HEAD_TAG] = {TREE_TAGGED, GROUPED_BIT},
     [PHASE_HELD] = {TREE_HELD, 0},   [PHASE_GROUP] = {TREE_GROUP, 0},
     [PHASE_ACKED] = {TREE_ACKED, 0}, [PHASE_RETRYING] = {TREE_RETRYING, 0},
+    [PHASE_CANDIDATES] = {TREE_HEAD, GROUPED_BIT},
 };
 
 struct walk {
@@ -170,6 +173,7 @@ static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase pha
     case PHASE_HEAD_TAG:
     case PHASE_HELD:
     case PHASE_RETRYING:
+    case PHASE_CANDIDATES:
         if (value.len >= 8 && bytes_get_u64(value.data) != q->floor_id) {
             store_drop(m->store, phases[phase].tree);
         }
@@ -188,6 +192,13 @@ static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase pha
         if (age_covers(m, bytes_get_u32(key.data + 4)) && place_slot(m, value, &slot) &&
             !place_is_purged(q, id, &slot)) {
             age_put(m, q, id, &slot); /* it may be from before level 4 */
+            return 0;
+        }
+        return remove_message(m, q, TREE_READY, value, id);
+    case PHASE_GROUPED:
+        if ((q->flags & QUEUE_CANDIDATES_PARTIAL) != 0 && place_slot(m, value, &slot) &&
+            !place_is_purged(q, id, &slot)) {
+            candidate_index(m, q, id, &slot);
             return 0;
         }
         return remove_message(m, q, TREE_READY, value, id);

@@ -6,7 +6,7 @@
 #include "tests/machine/model_one_group.h"
 
 static void draw_group_send(struct episode *e, struct slice queue, bool of_tenants,
-                            struct op_request *q)
+                            bool is_mixed, struct op_request *q)
 {
     uint32_t count = 1 + (uint32_t)below(e, 4);
     struct op_send_entry *entries = arena_get(&e->rig.arena, count * sizeof *entries);
@@ -24,13 +24,18 @@ static void draw_group_send(struct episode *e, struct slice queue, bool of_tenan
             entries[i].delay.value = entries[i].delay.set ? 3000 : 0;
             entries[i].tag = one_in(e, 6) ? slice_text(model_tags[1]) : entries[i].tag;
         }
+        if (is_mixed) {
+            entries[i].tag =
+                one_in(e, 4) ? entries[i].tag : slice_text(model_tags[1 + below(e, 2)]);
+            entries[i].priority = (uint32_t)below(e, 4);
+        }
     }
     q->op = OP_SEND;
     q->send = (struct op_send){
         .queue = queue, .entries = entries, .count = count, .in_order = true};
 }
 
-static void draw_group_receive(struct episode *e, struct slice queue,
+static void draw_group_receive(struct episode *e, struct slice queue, bool is_mixed,
                                struct op_request *q)
 {
     q->op = OP_RECEIVE;
@@ -41,6 +46,9 @@ static void draw_group_receive(struct episode *e, struct slice queue,
                             .independent = !one_in(e, 6)};
     if (e->model.level >= 10 && one_in(e, 3)) {
         q->receive.independent = false;
+    }
+    if (is_mixed && one_in(e, 2)) {
+        q->receive.filter = slice_text(model_filters[2 + below(e, 6)].text);
     }
     CHECK(q->receive.queues != NULL);
 }
@@ -120,6 +128,7 @@ void draw_group(struct episode *e, struct op_request *q, struct model_config *co
 {
     int queue = e->model.queues[0].exists ? 0 : 1;
     struct slice name = slice_text(e->model.queues[queue].name);
+    const bool is_mixed = model_offers_all(&e->model, queue);
     uint64_t dice = below(e, 10);
 
     if (e->model.level >= 10 && one_in(e, 12)) {
@@ -128,9 +137,10 @@ void draw_group(struct episode *e, struct op_request *q, struct model_config *co
         draw_purge_group(e, q);
     } else if (dice < 2) {
         draw_group_send(e, name,
-                        e->model.queues[queue].config.fair != 0 && !one_in(e, 3), q);
+                        e->model.queues[queue].config.fair != 0 && !one_in(e, 3),
+                        is_mixed, q);
     } else if (dice < 5 || e->receipt_count == 0) {
-        draw_group_receive(e, name, q);
+        draw_group_receive(e, name, is_mixed, q);
     } else if (dice < 8) {
         draw_group_release(e, q);
     } else if (dice < 9) {

@@ -40,6 +40,11 @@ bool model_has_runs(const struct model_config *c)
     return c->per_group == 1 && !c->unordered;
 }
 
+bool model_offers_all(const struct model *m, int queue)
+{
+    return m->level >= 11 && m->queues[queue].config.unordered;
+}
+
 bool model_is_ordered(const struct model_message *msg)
 {
     return msg->group != 0 && !msg->has_tenant;
@@ -236,21 +241,31 @@ static int64_t waits_since(const struct model_queue *q, const struct model_messa
     return q->groups[msg->group].at_ms != 0 ? q->groups[msg->group].at_ms : msg->position_ms;
 }
 
+/* The same for the choice of a receive, which may be among all messages of a group. */
+static int64_t competes_since(const struct model *m, const struct model_message *msg)
+{
+    return model_offers_all(m, msg->queue) ? msg->position_ms
+                                           : waits_since(&m->queues[msg->queue], msg);
+}
+
 /* Among those of one priority. */
-static bool has_turn_before(const struct model_queue *q, const struct model_message *a,
+static bool has_turn_before(const struct model *m, const struct model_message *a,
                             const struct model_message *b)
 {
+    const struct model_queue *q = &m->queues[a->queue];
+
     if (q->config.fair != 0 && a->group != b->group) {
         return q->groups[a->group].turn < q->groups[b->group].turn;
     }
-    return waits_since(q, a) != waits_since(q, b) ? waits_since(q, a) < waits_since(q, b)
-                                                  : a->id < b->id;
+    return competes_since(m, a) != competes_since(m, b)
+               ? competes_since(m, a) < competes_since(m, b)
+               : a->id < b->id;
 }
 
 static int64_t risen(const struct model *m, const struct model_message *msg)
 {
     int64_t step = m->queues[msg->queue].config.aging;
-    int64_t waited_ms = m->now_ms - waits_since(&m->queues[msg->queue], msg);
+    int64_t waited_ms = m->now_ms - competes_since(m, msg);
 
     return step == 0 ? msg->priority
                      : model_priority(msg) - (waited_ms > 0 ? waited_ms / step : 0);
@@ -270,9 +285,10 @@ struct model_message *model_line_first(struct model *m, int queue, uint32_t tags
         if (msg->queue == queue && msg->state == MESSAGE_READY &&
             ((msg->group == 0 ? tags : group_tags) & 1u << msg->tag) != 0 &&
             (msg->group == 0 ||
-             (q->groups[msg->group].open && head_of(m, queue, msg->group) == msg)) &&
+             (q->groups[msg->group].open &&
+              (model_offers_all(m, queue) || head_of(m, queue, msg->group) == msg))) &&
             (*row == NULL || msg->priority < (*row)->priority ||
-             (msg->priority == (*row)->priority && has_turn_before(q, msg, *row)))) {
+             (msg->priority == (*row)->priority && has_turn_before(m, msg, *row)))) {
             *row = msg;
         }
     }
@@ -281,7 +297,7 @@ struct model_message *model_line_first(struct model *m, int queue, uint32_t tags
 
         if (msg != NULL &&
             (best == NULL || risen(m, msg) < risen(m, best) ||
-             (risen(m, msg) == risen(m, best) && has_turn_before(q, msg, best)))) {
+             (risen(m, msg) == risen(m, best) && has_turn_before(m, msg, best)))) {
             best = msg;
         }
     }

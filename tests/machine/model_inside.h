@@ -118,6 +118,8 @@ int model_group_of_tenant(int tenant);
 /* Whether a peek, a purge and the `failed` commands select it by this name, from level 11 on. */
 bool model_belongs_to(const struct model_message *msg, int group);
 bool model_has_runs(const struct model_config *c);
+/* Can a receive get any ready message of an open group, and not only the first? */
+bool model_offers_all(const struct model *m, int queue);
 /* Does the order of a group apply to it? */
 bool model_is_ordered(const struct model_message *msg);
 /* The attributes of the queue have changed; fair_now: to take turns. */

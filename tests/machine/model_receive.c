@@ -227,7 +227,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
                 run = (struct model_run){.group = msg->group, .left = LIMIT_BATCH};
             }
         }
-        msg = model_run_next(m, queue, &run);
+        msg = model_offers_all(m, queue) && !probes ? NULL : model_run_next(m, queue, &run);
         if (msg != NULL && !model_is_expired(m, msg) &&
             (is_barred(m, msg) ? *n > run_begin : (group_tags & 1u << msg->tag) == 0)) {
             run.left = 0; /* what does not pass holds those behind it */

@@ -41,6 +41,7 @@
       "expired or purged entries that a receive removes")                              \
     X(REVIEW_GROUPS, LIMIT_FIRE, 1,                                                    \
       "groups that a change of attributes reviews itself")                             \
+    X(CANDIDATES_WOKEN, 4, 0, "resting candidates that a group wakes when it opens")   \
     X(TIMERS_AT_ONCE, LIMIT_FIRE, 1,                                                   \
       "the budget of a TOPIC_MODIFY for timers that are due")                          \
     X(MODIFY_KEYED, LIMIT_BATCH, 1, "messages with one key that a MODIFY visits")      \

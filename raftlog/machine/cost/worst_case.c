@@ -36,20 +36,21 @@ static const struct cost one_deletion = {.reads = 2, .writes = 1};
 /* Move or remove one message. It has 8 keys, a tag, a ttl, a group with a rate limit, an error of
  * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. Its queue
  * keeps a history, which notes its attempts, and then records it under each key. It is a part of
- * a bundle, which counts it anew. */
+ * a bundle, which counts it anew. Its group has no order, and wakes candidates when it opens. */
 static const struct cost message_change = {
-    .reads = 144, .writes = 78, .written_bytes = 19 * KIB, .memory_bytes = 512};
+    .reads = 168, .writes = 102, .written_bytes = 22 * KIB, .memory_bytes = 512};
 
 /* Enter a new message or copy into its indexes, without its body. */
 static const struct cost message_entry = {
-    .reads = 40, .writes = 28, .written_bytes = 4 * KIB, .memory_bytes = 0};
+    .reads = 48, .writes = 38, .written_bytes = 5 * KIB, .memory_bytes = 0};
 
 /* The place of a batch entry in the request and in the response, with an error text. */
 static const struct cost batch_entry = {.memory_bytes = 2 * KIB};
 
-/* One group is opened or closed: its record, its head, and the tag of its head. */
+/* One group is opened or closed: its record, its head, the tag of its head, and the candidates that
+ * it wakes. */
 static const struct cost group_review = {
-    .reads = 16, .writes = 6, .written_bytes = KIB};
+    .reads = 24, .writes = 19, .written_bytes = 3 * KIB};
 
 /* A queue's attributes are stored, with its labels. */
 static const struct cost queue_record = {.writes = 2,
@@ -74,7 +75,7 @@ static const struct cost subscription_load = {
 /* What a transaction adds to the change of a message: notes of the old records, which include the
  * history and a short body, and writing them back after a refusal. */
 static const struct cost message_undo = {
-    .reads = 144, .writes = 78, .written_bytes = 34 * KIB, .memory_bytes = 39 * KIB};
+    .reads = 168, .writes = 102, .written_bytes = 37 * KIB, .memory_bytes = 42 * KIB};
 
 static struct cost times(const struct cost *each, uint64_t count)
 {
@@ -193,12 +194,15 @@ static struct cost deliveries(uint64_t count)
 }
 
 /* A receive finds the first message of each tag in its filter, for each priority. It does so again
- * for the tag of each message that it takes or removes. */
+ * for the tag of each message that it takes or removes. For a candidate, it also reads the group.
+ * The allowance pays for all but the first few that it must move. */
 static struct cost line_search(struct slice filter, uint64_t messages)
 {
     const uint64_t lines = 2 * (uint64_t)(filter.len / 3 + 1);
 
-    return (struct cost){.reads = (lines + 2 * messages) * (LIMIT_PRIORITY + 1),
+    return (struct cost){.reads = 2 * (lines + 2 * messages + 3) * (LIMIT_PRIORITY + 1),
+                         .writes = 9,
+                         .written_bytes = 2 * KIB,
                          .memory_bytes = lines * KIB};
 }
 
@@ -894,7 +898,7 @@ struct cost worst_case_of_setting(void)
 }
 
 /* The most work that one unit of a command's allowance pays for: a change of one message and a
- * receive's search for the next one, the deletion of 8 parts of a body, or a write of
+ * receive's search for the next one, the moves of 4 candidates, the deletion of 8 parts of a body, or a write of
  * COST_ALLOWANCE_BYTES of a body. */
 struct cost worst_case_of_allowance_unit(uint8_t type)
 {

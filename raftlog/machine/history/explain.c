@@ -10,6 +10,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
@@ -354,7 +355,7 @@ static void explain_ready(struct explaining *x, uint64_t id, const struct slot *
     if (explain_limits(x)) {
         return;
     }
-    if (head != id) {
+    if (head != id && !candidate_is_in_use(x->q)) {
         x->out->reason = EXPLAIN_BEHIND_GROUP;
         describe_other(x, MESSAGE_READY, head);
         return;

@@ -4,6 +4,7 @@
 #include "proto/planted.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/message.h"
@@ -318,6 +319,9 @@ void group_update(struct machine *m, struct queue *q, struct group *g, bool to_t
         }
         queue_touch(&m->queues, q);
     }
+    if (now.open != g->open) {
+        candidate_follow_group(m, q, &now);
+    }
     *g = now;
     if (g->ready + g->leased + g->waiting + g->parked == 0) {
         (void)store_delete(m->store, TREE_GROUP, group_key(g));
@@ -416,7 +420,7 @@ struct group_room group_room(struct machine *m, const struct queue *q,
 {
     int64_t most = q->config.value[QUEUE_max_inflight_per_group];
     const bool fair = q->config.value[QUEUE_fair] != FAIR_NONE;
-    struct group_room room = {LIMIT_BATCH, INT64_MAX, 0};
+    struct group_room room = {.count = LIMIT_BATCH, .position_ms = INT64_MAX};
     int64_t held_ms = 0;
     int64_t deadline_ms;
 
@@ -539,6 +543,11 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
         break;
     }
     settle(m, q, &g);
+    if (place.state == MESSAGE_READY) {
+        const struct group_member message = group_member_of(id, slot);
+
+        candidate_enter(m, q, &g, &message);
+    }
 }
 
 bool group_exit_begin(struct machine *m, const struct queue *q, enum message_state state,
@@ -557,8 +566,10 @@ bool group_exit_begin(struct machine *m, const struct queue *q, enum message_sta
     if (!slot_is_in_group(flags, state)) {
         return false;
     }
-    x->id = bytes_get_u64(key.data + key.len - 8);
-    x->position_ms = bytes_get_i64(value.data + 12);
+    x->message = (struct group_member){.id = bytes_get_u64(key.data + key.len - 8),
+                                       .position_ms = bytes_get_i64(value.data + 12),
+                                       .rank = bytes_get_u32(value.data + 4),
+                                       .is_tagged = (flags & SLOT_TAGGED) != 0};
     x->blocks = (state == MESSAGE_SCHEDULED || state == MESSAGE_PARKED) &&
                 place_slot(m, value, &slot) && blocks(m, state, &slot);
     return true;
@@ -567,23 +578,24 @@ bool group_exit_begin(struct machine *m, const struct queue *q, enum message_sta
 void group_leave(struct machine *m, struct queue *q, enum message_state state,
                  const struct group_exit *x)
 {
+    const struct group_member *message = &x->message;
     uint8_t key[HELD_KEY_BYTES];
     struct group g;
     uint32_t *count;
 
-    if ((state == MESSAGE_SCHEDULED && !x->blocks) || !group_load_of(m, q, x->id, &g)) {
+    if ((state == MESSAGE_SCHEDULED && !x->blocks) || !group_load_of(m, q, message->id, &g)) {
         return;
     }
     switch (state) {
     case MESSAGE_READY:
         (void)store_delete(m->store, TREE_DUE,
-                           chore_key(key, q->number, x->position_ms, x->id));
+                           chore_key(key, q->number, message->position_ms, message->id));
         q->grouped--;
         count = &g.ready;
         break;
     case MESSAGE_LEASED:
         (void)store_delete(m->store, TREE_HELD,
-                           held_key(key, q->number, g.number, x->position_ms, x->id));
+                           held_key(key, q->number, g.number, message->position_ms, message->id));
         count = &g.leased;
         break;
     case MESSAGE_SCHEDULED:
@@ -599,6 +611,9 @@ void group_leave(struct machine *m, struct queue *q, enum message_state state,
     --*count;
     g.has_run = g.has_run && g.leased > 0;
     settle(m, q, &g);
+    if (state == MESSAGE_READY) {
+        candidate_leave(m, q, &g, message);
+    }
 }
 
 /* ---- runs ---- */

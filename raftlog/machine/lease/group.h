@@ -39,7 +39,8 @@
  * With group_order=none, only the limits close a group: messages that wait for a retry or are parked
  * do not, and there are no runs. A consumer may still hold a run from before the attribute was set,
  * and forgets the rest of it when one message fails. So such a run still returns as a whole, and its
- * group stays closed until the run has ended.
+ * group stays closed until the run has ended. From level 11 on, receives can also take other messages
+ * of such a group than its head (candidate.h).
  *
  * A purge raises the floor of the queue; records with a lower floor mean nothing any
  * more, and a group that is met again gets a new number. The sweep removes the rest.
@@ -108,10 +109,23 @@ static inline bool group_is_in_run(const struct queue *q, const struct group *g)
     return group_keeps_order(q) ? group_allows_runs(q) : g->has_run;
 }
 
-/* What a message leaves behind in its group; filled before its entry is dropped. */
-struct group_exit {
+/* What the indexes of a group need to know of a message. */
+struct group_member {
     uint64_t id;
     int64_t position_ms;
+    uint32_t rank;
+    bool is_tagged;
+};
+
+static inline struct group_member group_member_of(uint64_t id, const struct slot *slot)
+{
+    return (struct group_member){id, slot->position_ms, slot->priority,
+                                 (slot->flags & SLOT_TAGGED) != 0};
+}
+
+/* What a message leaves behind in its group; filled before its entry is dropped. */
+struct group_exit {
+    struct group_member message;
     bool blocks; /* See standing_rules. */
 };
 
@@ -169,11 +183,13 @@ bool group_run_ends_with(struct machine *m, const struct queue *q, const struct 
                          uint64_t id, int64_t position_ms);
 
 /* What one receive may take of a group that it finds open: at most `count` messages, and
- * only those that precede the message at (position_ms, id). */
+ * only those that precede the message at (position_ms, id). It begins at (from_ms, from_id). */
 struct group_room {
     uint32_t count;
     int64_t position_ms;
     uint64_t id;
+    int64_t from_ms;
+    uint64_t from_id;
 };
 
 struct group_room group_room(struct machine *m, const struct queue *q,

@@ -13,6 +13,7 @@
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/read.h"
 #include "raftlog/machine/routing/search.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/sweep.h"
@@ -64,7 +65,11 @@ static uint32_t walk_line(struct reads *r, const struct demand *demand,
         walk_index(&plain, tag.len > 0 ? TREE_TAGGED : TREE_READY, prefix, prefix.len,
                    UINT64_MAX);
     }
-    if (q->heads > 0 && tag.len > 0 && !demand->whole_groups) {
+    if (q->heads > 0 && candidate_is_in_use(q)) {
+        walk_groups(&grouped, TREE_HEAD,
+                    candidate_prefix((uint8_t[CANDIDATE_KEY_MAX]){0}, q->number,
+                                     demand->whole_groups ? (struct slice){0} : tag));
+    } else if (q->heads > 0 && tag.len > 0 && !demand->whole_groups) {
         walk_groups(&grouped, TREE_TAGGED,
                     prefix_of(key, q->number | GROUPED_BIT, tag));
     } else if (q->heads > 0) {

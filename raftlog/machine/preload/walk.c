@@ -6,6 +6,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/preload/results.h"
+#include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -237,6 +238,29 @@ static void load_successor(struct walk *w, struct slice after)
     }
 }
 
+/* Request the records of a message in the classes of its group (lease/candidate.h). */
+static void load_members(struct walk *w, uint64_t id, const struct slot *slot)
+{
+    const struct group_member message = group_member_of(id, slot);
+    uint8_t copy[LIMIT_GROUP];
+    uint8_t key[CANDIDATE_KEY_MAX];
+    struct slice field;
+    struct group g;
+
+    if (!has_field(w, id, (slot->flags & SLOT_TENANT) != 0 ? FIELD_TENANT : FIELD_GROUP,
+                   copy, sizeof copy, &field) ||
+        !walk_group(w, field, &g)) {
+        return;
+    }
+    (void)load_key(
+        w, TREE_HEAD,
+        candidate_member_key(key, w->queue, g.number, (struct slice){0}, &message));
+    if (message.is_tagged && has_field(w, id, FIELD_TAG, copy, LIMIT_TAG, &field)) {
+        (void)load_key(w, TREE_HEAD,
+                       candidate_member_key(key, w->queue, g.number, field, &message));
+    }
+}
+
 /* Request the index entries for the keys, the group and the tag of a message. */
 static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
 {
@@ -256,6 +280,9 @@ static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
         (void)load_key(w, TREE_TAGGED,
                        tags_key(key, grouped ? queue | GROUPED_BIT : queue, field,
                                 slot->priority, slot->position_ms, id));
+    }
+    if (grouped && (w->queue->flags & QUEUE_CANDIDATES) != 0 && w->kind != WALK_SHOW) {
+        load_members(w, id, slot);
     }
     if (grouped && w->kind != WALK_RECEIVE &&
         has_field(w, id, (slot->flags & SLOT_TENANT) != 0 ? FIELD_TENANT : FIELD_GROUP,
@@ -510,7 +537,9 @@ void walk_index(struct walk *w, enum store_tree tree, struct slice from,
     }
 }
 
-static void walk_run(struct walk *w, struct slice name)
+/* The ready messages of a group, from this position and id on. */
+static void walk_run(struct walk *w, struct slice name, int64_t position_ms,
+                     uint64_t id)
 {
     uint8_t key[GROUPED_KEY_BYTES];
     struct group g;
@@ -519,8 +548,9 @@ static void walk_run(struct walk *w, struct slice name)
         w->messages++;
         return;
     }
-    (void)grouped_key(key, w->queue->number, g.number, 0, 0);
-    walk_index(w, TREE_READY, slice_of(key, 12), 12, MIN(g.ready, w->longest_run));
+    walk_index(w, TREE_READY,
+               grouped_key(key, w->queue->number, g.number, position_ms, id), 12,
+               MIN(g.ready, w->longest_run));
 }
 
 /* Given a group's key in `tagged`, request and read its record in `head`, whose key has the same
@@ -537,6 +567,8 @@ static bool load_head(struct walk *w, struct slice tagged, struct slice *value)
 
 void walk_groups(struct walk *w, enum store_tree tree, struct slice prefix)
 {
+    const bool are_candidates =
+        tree == TREE_HEAD && (bytes_get_u32(prefix.data) & GROUPED_BIT) != 0;
     const struct preload_range heads = {.tree = tree,
                                         .from = prefix,
                                         .prefix_bytes = prefix.len,
@@ -549,8 +581,12 @@ void walk_groups(struct walk *w, enum store_tree tree, struct slice prefix)
     for (uint32_t n = 0; more && goes_on(w) && n < AHEAD_MESSAGES; n++) {
         if (tree == TREE_TAGGED && !load_head(w, key, &value)) {
             w->messages++;
+        } else if (are_candidates && candidate_is_sound(key, value)) {
+            walk_run(w, slice_of(value.data + 16, value.len - 16),
+                     bytes_get_i64(value.data + 8),
+                     bytes_get_u64(key.data + key.len - 8));
         } else if (value.len > 8 && value.len <= 8 + LIMIT_GROUP) {
-            walk_run(w, slice_of(value.data + 8, value.len - 8));
+            walk_run(w, slice_of(value.data + 8, value.len - 8), 0, 0);
         }
         more = step(w, &heads, false, &key, &value);
     }

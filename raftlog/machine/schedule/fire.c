@@ -236,7 +236,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
     if (q->earliest_ms[LANE_CHORE] <= m->now_ms) {
         if ((q->flags & QUEUE_SWEEPING) != 0 && plan_sweep(m, q, budget) &&
             sweep_step(m, q, budget)) {
-            q->flags &= ~QUEUE_SWEEPING;
+            q->flags &= ~(QUEUE_SWEEPING | QUEUE_CANDIDATES_PARTIAL);
             q->unswept_bytes = 0;
         }
         once_sweep(m, q, budget);
