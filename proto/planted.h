@@ -100,6 +100,19 @@
     X(own_clock_followed, "a leader draws cluster time to its own wall clock")          \
     X(correction_is_downtime, "a start counts the correction of clocks as downtime")   \
     X(sole_voter_stays_behind, "a single node never follows its clock forward")        \
+    X(outage_is_no_gap, "the time in which no node ran counts as seen")                \
+    X(step_is_no_gap, "a step of cluster time counts as seen")                         \
+    X(idle_time_uncounted, "an idle leader does not log its time")                     \
+    X(ttl_ignores_lag, "after a sleep, a message is delivered beyond its ttl")         \
+    X(gap_ends_retention, "a gap counts towards a retention")                          \
+    X(gap_ends_ttl, "a message is deleted when a gap has ended its ttl")               \
+    X(gap_ends_acked, "a gap ages acked messages and the history of a topic")          \
+    X(gap_ends_status, "a gap ages finished jobs")                                     \
+    X(gap_ends_bundle, "a gap abandons or forgets a bundle")                           \
+    X(gap_ends_claim, "a gap ends the claim of an absent consumer group")              \
+    X(gap_detaches_group, "a gap counts as the absence of a consumer group")           \
+    X(gap_ends_session, "a gap counts as idle time of a producer session")             \
+    X(gap_ends_ack_memory, "a gap ages the records of acks and cancels")               \
     X(discard_without_majority, "a discard counts on voters that do not answer")       \
     X(discard_of_needed_entries, "a discard counts on voters that lack entries")       \
     X(discard_without_pause,                                                           \

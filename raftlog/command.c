@@ -298,12 +298,19 @@ void command_pack_grace(int64_t until_ms, uint8_t out[8])
     bytes_put_i64(out, until_ms);
 }
 
-int command_unpack_grace(struct slice body, int64_t *until_ms)
+void command_pack_grace_with_gap(int64_t until_ms, int64_t gap_ms, uint8_t out[16])
 {
-    if (body.len != 8) {
+    command_pack_grace(until_ms, out);
+    bytes_put_i64(out + 8, gap_ms);
+}
+
+int command_unpack_grace(struct slice body, int64_t *until_ms, int64_t *gap_ms)
+{
+    if (body.len != 8 && body.len != 16) {
         return HF_E_CORRUPT;
     }
     *until_ms = bytes_get_i64(body.data);
+    *gap_ms = body.len == 16 ? bytes_get_i64(body.data + 8) : 0;
     return HF_OK;
 }
 

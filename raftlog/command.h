@@ -27,6 +27,7 @@
  *             From level 6 on, a number may have the bit FIRE_SAVES_SPACE: no lease of that queue expires, and for
  *             queue 0, no recurring rule fires and no redrive goes on.
  * GRACE body: i64 until: no lease expires before it (a new leader gives holders time to renew).
+ *             From level 11 on, an i64 may follow: the length of a gap that ends at the stamp (machine/seen_time.h).
  * LEVEL body: u32: from the next command on the cluster is at this level (level.h). Release 0.1.0 does not know the
  *             type and stops before it.
  * SKIP body:  see machine/frozen/skip.h.
@@ -140,7 +141,9 @@ int entry_next(struct entry_reader *r, struct command *c);
 size_t command_pack_fire(uint32_t limit, const uint32_t *queues, uint32_t count, uint8_t *out, size_t capacity);
 int command_unpack_fire(struct slice body, uint32_t *limit, uint32_t *queues, uint32_t capacity, uint32_t *count);
 void command_pack_grace(int64_t until_ms, uint8_t out[8]);
-int command_unpack_grace(struct slice body, int64_t *until_ms);
+void command_pack_grace_with_gap(int64_t until_ms, int64_t gap_ms, uint8_t out[16]);
+/* Sets *gap_ms to 0 if the body has no gap. */
+int command_unpack_grace(struct slice body, int64_t *until_ms, int64_t *gap_ms);
 void command_pack_level(uint32_t level, uint8_t out[4]);
 int command_unpack_level(struct slice body, uint32_t *level);
 

@@ -165,6 +165,9 @@
  *      the default of `retry_max` is an hour (a minute before)
  *      a firing that a paused or full queue rejects stays due; its send time is the planned one
  *      a RECUR_SET without `catch_up` means one (skip before)
+ *      a GRACE can carry a gap, for which nothing is deleted (seen_time.h)
+ *      a message whose `ttl` has ended only through a gap is parked (place.h)
+ *      the expiry of a token follows the date (date_offset.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

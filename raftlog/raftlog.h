@@ -171,6 +171,8 @@ bool raftlog_read_waits(struct raftlog *r, enum op_code op, struct slice fields,
                         struct raftlog_read_wait *wait);
 /* Cluster time: what the next entry would be stamped with. */
 int64_t raftlog_now_ms(const struct raftlog *r);
+/* The step forward that a leader is about to make, after a sleep or a change of the clocks, or 0. */
+int64_t raftlog_time_lag_ms(const struct raftlog *r);
 /* Cluster time minus the date (machine/date_offset.h). A leader's is ahead of the applied one. */
 int64_t raftlog_date_offset_ms(const struct raftlog *r);
 /* The leader's client address; "" and 0 when unknown. Borrowed until the next loop

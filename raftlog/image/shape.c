@@ -183,6 +183,12 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
             return key.len == 1 && value.len == DATE_OFFSET_BYTES &&
                    bytes_get_i64(value.data) > 0;
         }
+        if (key.data[0] == DATE_ORIGIN_TAG) {
+            return key.len == 1 && value.len == DATE_OFFSET_BYTES && bytes_get_i64(value.data) > 0;
+        }
+        if (key.data[0] == SEEN_TIME_TAG) {
+            return key.len == 1 && seen_time_decode(value, &(struct time_gaps){0});
+        }
         if (key.data[0] == SKIP_TAG) {
             return skip_is_sound(key, value);
         }

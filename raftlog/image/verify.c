@@ -999,7 +999,8 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
         }
     }
     if (t->oldest_ms != INT64_MAX &&
-        q->earliest_ms[LANE_CHORE] > place_retention_end(q, t->oldest_ms)) {
+        seen_time_is_late(&v->m->gaps, q->earliest_ms[LANE_CHORE],
+                          place_retention_end(v->m, q, t->oldest_ms))) {
         return wrong(v, "the retention bound of queue %u is too late", q->number);
     }
     return HF_OK;

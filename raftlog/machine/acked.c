@@ -42,9 +42,10 @@ static bool over_space(const struct queue *q)
     return most != 0 && q->acked_bytes > (uint64_t)most;
 }
 
-static int64_t end_of(const struct queue *q, int64_t acked_ms)
+static int64_t end_of(const struct machine *m, const struct queue *q, int64_t acked_ms)
 {
-    return acked_ms + q->config.value[QUEUE_retain_acked];
+    return seen_time_end_of(MACHINE_GAPS(m, gap_ends_acked), acked_ms,
+                            q->config.value[QUEUE_retain_acked]);
 }
 
 /* The ttl and the keys are those of a live message. */
@@ -85,7 +86,7 @@ void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
     q->acked++;
     q->acked_bytes += slot->bytes;
     queue_changed(&m->queues, q);
-    queue_expect(&m->queues, q, LANE_CHORE, end_of(q, m->now_ms));
+    queue_expect(&m->queues, q, LANE_CHORE, end_of(m, q, m->now_ms));
     for (uint32_t i = 0; over_space(q) && !STEP_REACHED(ACKED_DROPS, i); i++) {
         (void)acked_drop_oldest(m, q, INT64_MAX);
     }
@@ -195,8 +196,9 @@ bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms)
 
 void acked_sweep(struct machine *m, struct queue *q, uint32_t *budget)
 {
-    int64_t past_ms =
-        m->now_ms - (PLANTED(acked_forgotten_early) ? 0 : q->config.value[QUEUE_retain_acked]);
+    const int64_t past_ms = seen_time_latest_start(
+        MACHINE_GAPS(m, gap_ends_acked), m->now_ms,
+        PLANTED(acked_forgotten_early) ? 0 : q->config.value[QUEUE_retain_acked]);
 
     while (*budget > 0 && acked_drop_oldest(m, q, over_space(q) ? INT64_MAX
                                                                : past_ms + 1)) {
@@ -213,7 +215,7 @@ void acked_expect(struct machine *m, struct queue *q)
 
     if (q->acked != 0 && acked_oldest(m, q, 0, 0, &acked_ms, &id, &slot)) {
         queue_expect(&m->queues, q, LANE_CHORE,
-                     over_space(q) ? m->now_ms : end_of(q, acked_ms));
+                     over_space(q) ? m->now_ms : end_of(m, q, acked_ms));
     }
 }
 

@@ -487,6 +487,9 @@ uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id,
 {
     struct place place = {.state = MESSAGE_READY};
 
+    if (slot_awaits_deletion(slot)) {
+        return 0;
+    }
     place_drop(m, q, MESSAGE_PARKED);
     if (place_is_expired(m, q, slot)) {
         (void)place_expire(m, q, id, slot); /* counted as one by the caller's bound */
@@ -557,7 +560,7 @@ static uint64_t kick_oldest(struct machine *m, struct queue *q, uint32_t count,
         if (place_is_purged(q, id, &slot)) {
             store_drop(m->store, TREE_PARKED);
             seen += place_sweep(m, q, id, &slot) / 16;
-        } else if (once_is_taken(m, q, id)) {
+        } else if (slot_awaits_deletion(&slot) || once_is_taken(m, q, id)) {
             ++*skipped;
             (void)parked_key(from, q->number, slot.position_ms, id + 1);
         } else {

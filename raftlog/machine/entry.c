@@ -49,12 +49,16 @@ static void apply_fire_command(struct machine *m, const struct command *c,
 static void apply_grace_command(struct machine *m, const struct command *c)
 {
     int64_t until_ms;
+    int64_t gap_ms;
 
-    if (command_unpack_grace(c->body, &until_ms) != HF_OK) {
+    if (command_unpack_grace(c->body, &until_ms, &gap_ms) != HF_OK) {
         stop_at_command(m);
-    } else if (until_ms > m->grace_ms) {
+        return;
+    }
+    if (until_ms > m->grace_ms) {
         m->grace_ms = until_ms;
     }
+    seen_time_apply_gap(m, gap_ms);
 }
 
 /* The level never falls. A repeat has no effect, since two leaders may have proposed the same
@@ -64,6 +68,7 @@ void machine_raise_level(struct machine *m, uint32_t level)
     if (level > m->level) {
         cancel_attempt_on_level(m, level);
         expendable_on_level(m, level);
+        date_offset_on_level(m, level);
         m->level = level;
         machine_choose_layout(m);
         age_touch_queues(m);

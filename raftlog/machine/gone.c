@@ -15,15 +15,22 @@
 #define ROW_BYTES 32u
 #define ROW_WITH_QUEUE_BYTES 36u
 
-static uint32_t bucket_of(int64_t ms)
+static uint32_t present_bucket(const struct machine *m)
 {
-    return (uint32_t)(ms / BUCKET_MS);
+    return (uint32_t)(seen_time_at(MACHINE_GAPS(m, gap_ends_ack_memory), m->now_ms) / BUCKET_MS);
 }
 
-static int64_t forget_ms(uint32_t bucket)
+/* The cluster time that lies `later_ms` of seen time after the start of a bucket. */
+static int64_t bucket_time_ms(const struct machine *m, uint32_t bucket, int64_t later_ms)
 {
-    return ((int64_t)bucket + 1) * BUCKET_MS +
-           (PLANTED(ack_forgotten_early) ? 0 : LIMIT_ACK_MEMORY_MS);
+    return seen_time_reached(MACHINE_GAPS(m, gap_ends_ack_memory),
+                             (int64_t)bucket * BUCKET_MS + later_ms);
+}
+
+static int64_t forget_ms(const struct machine *m, uint32_t bucket)
+{
+    return bucket_time_ms(m, bucket,
+                          BUCKET_MS + (PLANTED(ack_forgotten_early) ? 0 : LIMIT_ACK_MEMORY_MS));
 }
 
 static struct slice gone_key(uint8_t key[13], uint32_t bucket, uint8_t kind,
@@ -92,13 +99,13 @@ static void mark_dirty(struct machine *m, struct gone_row *row)
 
 static void expect(struct machine *m, uint32_t bucket)
 {
-    machine_expect_chore(m, &m->gone_due_ms, forget_ms(bucket));
+    machine_expect_chore(m, &m->gone_due_ms, forget_ms(m, bucket));
 }
 
 static void put_one(struct machine *m, uint64_t id, enum gone_reason reason,
                     uint32_t word)
 {
-    uint32_t bucket = bucket_of(m->now_ms);
+    uint32_t bucket = present_bucket(m);
     uint8_t key[13];
     uint8_t value[5] = {(uint8_t)reason};
 
@@ -126,7 +133,7 @@ void gone_moved(struct machine *m, uint64_t id, uint32_t queue)
 
 void gone_acked(struct machine *m, uint64_t id, uint32_t epoch)
 {
-    uint32_t bucket = bucket_of(m->now_ms);
+    uint32_t bucket = present_bucket(m);
     struct gone_row *row;
 
     if (epoch != 1) {
@@ -182,12 +189,12 @@ enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
                                 int64_t *minute_ms)
 {
     enum gone_reason reason;
-    uint32_t bucket = bucket_of(m->now_ms);
+    uint32_t bucket = present_bucket(m);
     bool more = true;
 
-    while (more && forget_ms(bucket) > m->now_ms) {
+    while (more && forget_ms(m, bucket) > m->now_ms) {
         if (find_in_bucket(m, bucket, id, &reason, word)) {
-            *minute_ms = (int64_t)bucket * BUCKET_MS;
+            *minute_ms = bucket_time_ms(m, bucket, 0);
             return reason;
         }
         more = bucket != 0;
@@ -202,7 +209,7 @@ enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
 static bool claim_row(struct machine *m, uint64_t id, uint32_t queue)
 {
     static const uint8_t empty[ROW_BYTES];
-    struct gone_row *row = row_get(m, bucket_of(m->now_ms), id >> 8);
+    struct gone_row *row = row_get(m, present_bucket(m), id >> 8);
 
     if (row->queue == 0 && memcmp(row->bits, empty, ROW_BYTES) == 0) {
         row->queue = queue;
@@ -276,7 +283,7 @@ void gone_put_ending(struct machine *m, uint64_t id, uint32_t queue, uint8_t how
     if (is_ordinary_ack && claim_row(m, id, queue)) {
         return;
     }
-    e = load_endings(m, bucket_of(m->now_ms), id, queue);
+    e = load_endings(m, present_bucket(m), id, queue);
     if (e.at == GONE_VALUE_BYTES_MAX) {
         return;
     }
@@ -287,16 +294,16 @@ void gone_put_ending(struct machine *m, uint64_t id, uint32_t queue, uint8_t how
     bytes_put_u32(e.cached->value + e.at + 1, queue);
     e.cached->value[e.at + 5] = how;
     e.cached->len += e.at == e.cached->len ? GONE_ENDING_BYTES : 0;
-    expect(m, bucket_of(m->now_ms));
+    expect(m, present_bucket(m));
 }
 
 uint8_t gone_find_ending(struct machine *m, uint64_t id, uint32_t queue, int64_t *minute_ms)
 {
-    for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
+    for (int64_t b = present_bucket(m); b >= 0 && forget_ms(m, (uint32_t)b) > m->now_ms; b--) {
         const struct gone_row *row = row_get(m, (uint32_t)b, id >> 8);
         const struct endings e = load_endings(m, (uint32_t)b, id, queue);
 
-        *minute_ms = b * BUCKET_MS;
+        *minute_ms = bucket_time_ms(m, (uint32_t)b, 0);
         if (e.at < e.value.len) {
             return e.value.data[e.at + 5];
         }
@@ -325,9 +332,9 @@ void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTE
 {
     uint8_t key[GONE_CANCEL_KEY_BYTES];
 
-    store_put(m->store, TREE_GONE, cancel_key(key, bucket_of(m->now_ms), name), value);
+    store_put(m->store, TREE_GONE, cancel_key(key, present_bucket(m), name), value);
     m->chore_deadlines++;
-    expect(m, bucket_of(m->now_ms));
+    expect(m, present_bucket(m));
 }
 
 struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES])
@@ -335,7 +342,7 @@ struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_
     uint8_t key[GONE_CANCEL_KEY_BYTES];
     struct slice value;
 
-    for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
+    for (int64_t b = present_bucket(m); b >= 0 && forget_ms(m, (uint32_t)b) > m->now_ms; b--) {
         if (store_get(m->store, TREE_GONE, cancel_key(key, (uint32_t)b, name), &value)) {
             store_expect(m->store, gone_is_cancel_length(value.len));
             return gone_is_cancel_length(value.len) ? value : (struct slice){0};
@@ -348,8 +355,8 @@ void gone_keys_of_ending(const struct machine *m, uint64_t id, gone_key_fn each,
 {
     uint8_t key[13];
 
-    each(ctx, gone_key(key, bucket_of(m->now_ms), KIND_ONE, id));
-    each(ctx, gone_key(key, bucket_of(m->now_ms), KIND_ENDINGS, id / IDS_PER_RECORD));
+    each(ctx, gone_key(key, present_bucket(m), KIND_ONE, id));
+    each(ctx, gone_key(key, present_bucket(m), KIND_ENDINGS, id / IDS_PER_RECORD));
 }
 
 void gone_keys_of_cancel(const struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
@@ -357,7 +364,7 @@ void gone_keys_of_cancel(const struct machine *m, const uint8_t name[GONE_CANCEL
 {
     uint8_t key[GONE_CANCEL_KEY_BYTES];
 
-    for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
+    for (int64_t b = present_bucket(m); b >= 0 && forget_ms(m, (uint32_t)b) > m->now_ms; b--) {
         each(ctx, cancel_key(key, (uint32_t)b, name));
     }
 }
@@ -404,8 +411,8 @@ uint32_t gone_sweep(struct machine *m, uint32_t budget)
 
         CHECK(key.len >= 13);
         bucket = bytes_get_u32(key.data);
-        if (forget_ms(bucket) > m->now_ms || done == budget) {
-            machine_expect_chore(m, &m->gone_due_ms, forget_ms(bucket));
+        if (forget_ms(m, bucket) > m->now_ms || done == budget) {
+            machine_expect_chore(m, &m->gone_due_ms, forget_ms(m, bucket));
             break;
         }
         if (key.data[4] == KIND_BITS) {

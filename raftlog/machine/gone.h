@@ -4,7 +4,7 @@
  * told why. Acks of first deliveries, the ordinary case, cost one bit; everything else
  * has a record of its own.
  *
- * `gone`, key: bucket u32 (minute of the event), kind u8, number u64
+ * `gone`, key: bucket u32 (minute of the event, in seen time: seen_time.h), kind u8, number u64
  *     kind 1: number = id / 256; value: 32 bytes, one bit per id: acked with epoch 1.
  *             From level 8 on, the row's queue may follow as u32.
  *     kind 2: number = id; value: u8 reason (enum gone_reason), u32 epoch of the

@@ -262,6 +262,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         rc = date_offset_load(m);
     }
     if (rc == HF_OK) {
+        rc = seen_time_load(m);
+    }
+    if (rc == HF_OK) {
         rc = pause_load(m);
     }
     if (rc == HF_OK) {
@@ -483,11 +486,13 @@ int machine_checkpoint_now(struct machine *m)
 /* No cluster gives out ids this fast on average, and they stay below 2^53 until the year 2248. */
 #define IDS_PER_MS 1024u
 
-int machine_skip_ids(struct machine *m, int64_t now_ms)
+int machine_prepare_seed(struct machine *m, int64_t now_ms)
 {
     uint64_t first = (uint64_t)(now_ms > m->now_ms ? now_ms : m->now_ms) * IDS_PER_MS;
 
     m->next_id = first > m->next_id ? first : m->next_id;
+    machine_raise_level(m, LEVEL_HIGHEST);
+    budget_book(m);
     m->dirty = true;
     return machine_checkpoint_now(m);
 }

@@ -27,6 +27,7 @@
 #include "proto/op.h"
 #include "raftlog/command.h"
 #include "raftlog/machine/date_offset.h"
+#include "raftlog/machine/seen_time.h"
 #include "raftlog/failure.h"
 #include "raftlog/rules/bucket.h"
 #include "raftlog/rules/zone.h" /* a RECUR_SET is proposed with its zone compiled */
@@ -150,6 +151,7 @@ struct machine_queue {
     uint64_t received, acked; /* since the queue was created */
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;
+    int64_t next_ttl_ms; /* The same for the end of a ttl. */
     /* The work that commands have left for its later FIREs since the state was loaded, in the unit
      * of a FIRE's limit. Leases do not count, because nearly all of them end by an ack. */
     uint64_t deadlines;
@@ -561,8 +563,9 @@ void machine_checkpoint_end(struct machine *m, struct checkpoint *c, bool ok);
 /* All three steps at once, for a machine that does not serve yet. */
 int machine_checkpoint_now(struct machine *m);
 /* For a restored or rescued state, before it gets a cluster: raise the counter of message ids above
- * every id that the lost cluster can have given out until `now_ms`. Durable on return. */
-int machine_skip_ids(struct machine *m, int64_t now_ms);
+ * every id that the lost cluster can have given out until `now_ms`. Also raise the level to the
+ * highest, as in any new cluster, so that the state's age is a gap. Durable on return. */
+int machine_prepare_seed(struct machine *m, int64_t now_ms);
 /* The index that would survive a power loss now. */
 uint64_t machine_durable(const struct machine *m);
 

@@ -25,7 +25,7 @@
 #define FORM_CAUSE_SHIFT 4U
 #define FORM_CAUSE_MASK  3U
 #define FORM_REQUEUED    0x40U
-#define FORM_UNUSED      0x80U
+#define FORM_TTL_ENDED   0x80U
 
 #define MARK_SUSPICION 3u
 #define MARK_EXCUSED   4u
@@ -89,6 +89,7 @@ size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
     size_t len = encode_form(slot, at);
 
     at[0] |= (uint8_t)(slot->cause << FORM_CAUSE_SHIFT);
+    at[0] |= slot_awaits_deletion(slot) ? FORM_TTL_ENDED : 0;
     if (slot->first_position_ms != 0) {
         at[0] |= FORM_REQUEUED;
         bytes_put_i64(at + len, slot->first_position_ms);
@@ -113,11 +114,12 @@ int slot_decode(struct slice value, struct slot *slot)
     uint32_t error_end;
     uint8_t form;
 
-    if (value.len < 20 || (at[0] & FORM_UNUSED) != 0) {
+    if (value.len < 20) {
         return HF_E_CORRUPT;
     }
     form = at[0] & FORM_MASK;
     slot->cause = (at[0] >> FORM_CAUSE_SHIFT) & FORM_CAUSE_MASK;
+    slot->ttl_has_ended = (at[0] & FORM_TTL_ENDED) != 0;
     slot->side_bytes = 0;
     if ((at[1] & MARK_CHARGED) != 0) {
         value.len -= 2;

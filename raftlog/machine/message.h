@@ -32,7 +32,7 @@
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
  *        from level 11 on, the form is in bits 0 to 3, and bits 4 and 5 are its slot_cause;
- *        bit 6, it has a first position (lease/requeue.h)
+ *        bit 6, it has a first position (lease/requeue.h); bit 7, see slot_awaits_deletion
  *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h);
  *        from level 7 on: bit 3, the slot ends with its side bytes; bits 4 and 5 its part_state;
  *        from level 10 on: bit 6, it runs alone; bit 7, it has crashes (lease/suspect.h)
@@ -123,6 +123,7 @@ struct slot {
     uint8_t suspicion; /* enum suspicion */
     bool excused;
     bool alone;
+    bool ttl_has_ended; /* Use slot_awaits_deletion. */
     uint8_t crashes;
     uint8_t cause; /* enum slot_cause */
     uint8_t part; /* enum part_state */
@@ -158,6 +159,13 @@ static inline void slot_init(struct slot *slot)
 static inline int64_t slot_first_position_ms(const struct slot *slot)
 {
     return slot->first_position_ms != 0 ? slot->first_position_ms : slot->position_ms;
+}
+
+/* Its ttl has ended, but only through a gap (seen_time.h). So it is parked and never delivered, and
+ * the rest of its time runs from its position to `expires_ms`. */
+static inline bool slot_awaits_deletion(const struct slot *slot)
+{
+    return slot->ttl_has_ended && slot->expires_ms != 0;
 }
 
 #define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u + 8u + 1u + 2u)

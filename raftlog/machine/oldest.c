@@ -175,7 +175,7 @@ int64_t oldest_deletion_ms(struct machine *m, const struct queue *q)
         bytes_get_i64(key.data + 4) < oldest) {
         oldest = bytes_get_i64(key.data + 4);
     }
-    return oldest != INT64_MAX ? place_retention_end(q, oldest) : INT64_MAX;
+    return oldest != INT64_MAX ? place_retention_end(m, q, oldest) : INT64_MAX;
 }
 
 /* How long before the first deletion: a quarter of the retention, a day at most. */

@@ -95,11 +95,13 @@ enum store_tree place_tree(enum message_state state)
     }
 }
 
-int64_t place_retention_end(const struct queue *q, int64_t position_ms)
+int64_t place_retention_end(const struct machine *m, const struct queue *q, int64_t position_ms)
 {
     int64_t retention_ms = q->config.value[QUEUE_retention];
 
-    return retention_ms != 0 ? position_ms + retention_ms : INT64_MAX;
+    return retention_ms != 0
+               ? seen_time_end_of(MACHINE_GAPS(m, gap_ends_retention), position_ms, retention_ms)
+               : INT64_MAX;
 }
 
 static void note_moved(struct machine *m, const struct queue *q, uint64_t id,
@@ -205,7 +207,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
             requeue_put(m, q, id, slot);
         }
         queue_expect(&m->queues, q, LANE_CHORE,
-                     place_retention_end(q, slot_first_position_ms(slot)));
+                     place_retention_end(m, q, slot_first_position_ms(slot)));
         queue_touch(&m->queues, q);
         break;
     case MESSAGE_LEASED:
@@ -222,7 +224,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
     default:
         store_put(m->store, TREE_PARKED,
                   parked_key(key, q->number, slot->position_ms, id), value);
-        queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(q, slot->position_ms));
+        queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(m, q, slot->position_ms));
         ending_announce(m, q, id);
         break;
     }
@@ -649,30 +651,63 @@ enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
     return reason == GONE_UNKNOWN && id < q->floor_id ? GONE_PURGED : reason;
 }
 
-bool place_is_expired_at(const struct queue *q, const struct slot *slot, int64_t now_ms)
+bool place_has_deadline_by(const struct machine *m, const struct queue *q,
+                           const struct slot *slot, int64_t now_ms)
 {
     return (slot->expires_ms != 0 && slot->expires_ms <= now_ms) ||
-           place_retention_end(q, slot_first_position_ms(slot)) <=
+           place_retention_end(m, q, slot_first_position_ms(slot)) <=
                now_ms + (PLANTED(retention_ends_early) ? 1000 : 0);
 }
 
 bool place_is_expired(const struct machine *m, const struct queue *q,
                       const struct slot *slot)
 {
-    return place_is_expired_at(q, slot, m->now_ms);
+    return place_has_deadline_by(m, q, slot, m->now_ms) || slot_awaits_deletion(slot);
 }
 
-void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
+/* `expires_ms` is 0, unless the message is to await its deletion at that time. */
+static void park_anew(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
+                      int64_t expires_ms)
 {
+    static const uint8_t nothing[1];
     const struct place parked = {.state = MESSAGE_PARKED};
 
     place_unexpire(m, q, id, slot);
+    if (expires_ms != 0) {
+        slot->expires_ms = expires_ms;
+        slot->ttl_has_ended = true;
+        due_put(m, q, LANE_EXPIRE, expires_ms, id, slice_of(nothing, 1));
+    }
     standing_forget_delivery(slot);
     standing_end_set_aside(slot);
     slot->position_ms = m->now_ms;
     slot->first_position_ms = 0;
     counter_renew(m, &slot->version); /* its place cannot be derived any more */
     place_put(m, q, id, slot, parked);
+}
+
+void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
+{
+    park_anew(m, q, id, slot, 0);
+}
+
+/* When an expired message may leave its queue. The gaps of a ttl count from the send, because the
+ * slot does not say when it began, and that of an undecided message is all delay. */
+static int64_t seen_end_ms(struct machine *m, const struct queue *q, uint64_t id,
+                           const struct slot *slot)
+{
+    const struct time_gaps *gaps = MACHINE_GAPS(m, gap_ends_ttl);
+    const int64_t retention_end_ms = place_retention_end(m, q, slot_first_position_ms(slot));
+    struct message message;
+
+    if (gaps->count == 0 || slot->expires_ms == 0 || retention_end_ms <= m->now_ms ||
+        !message_peek(m->store, id, &message)) {
+        return m->now_ms;
+    }
+    const int64_t since_ms = slot_awaits_deletion(slot) ? slot->position_ms : message.sent_ms;
+    const int64_t ttl_end_ms = seen_time_end_of(gaps, since_ms, slot->expires_ms - since_ms);
+
+    return ttl_end_ms < retention_end_ms ? ttl_end_ms : retention_end_ms;
 }
 
 bool place_keeps_expired(const struct machine *m, const struct queue *q)
@@ -684,8 +719,14 @@ bool place_keeps_expired(const struct machine *m, const struct queue *q)
 uint32_t place_expire(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot)
 {
+    const int64_t end_ms = seen_end_ms(m, q, id, slot);
     struct slot kept = *slot;
 
+    if (end_ms > m->now_ms) {
+        slot_set_error(&kept, slice_text("expired"));
+        park_anew(m, q, id, &kept, end_ms);
+        return 1;
+    }
     q->expired++;
     if (!place_keeps_expired(m, q)) {
         return ending_remove(m, q, id, slot, &(struct ending){.kind = ENDING_EXPIRED});
@@ -749,7 +790,7 @@ void place_settle_retention(struct machine *m, struct queue *q)
     at = requeue_oldest_ms(m, q);
     oldest = at < oldest ? at : oldest;
     q->earliest_ms[LANE_CHORE] =
-        oldest == INT64_MAX ? INT64_MAX : place_retention_end(q, oldest);
+        oldest == INT64_MAX ? INT64_MAX : place_retention_end(m, q, oldest);
     once_expect(m, q);
     history_expect(m, q);
     bundle_expect(m, q);

@@ -136,11 +136,13 @@ struct queue *place_moved_to(struct machine *m, uint64_t id);
 enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
                             uint32_t *epoch, uint32_t *moved_to);
 
-/* The message is over its retention or ttl and may be removed (never during a lease).
- */
+/* The message is over its retention or ttl. It must not be delivered, and is passed to place_expire
+ * unless it is leased. The retention is counted in seen time, and the ttl in cluster time. */
 bool place_is_expired(const struct machine *m, const struct queue *q,
                       const struct slot *slot);
-bool place_is_expired_at(const struct queue *q, const struct slot *slot, int64_t now_ms);
+/* The same at a given time, but false while the message awaits a later deletion. */
+bool place_has_deadline_by(const struct machine *m, const struct queue *q,
+                           const struct slot *slot, int64_t now_ms);
 
 /* Park a message that is over its time, whose entry was dropped, for another retention.
  */
@@ -150,12 +152,13 @@ void place_set_aside(struct machine *m, struct queue *q, uint64_t id,
 /* Expired messages are dead-lettered or parked instead of deleted. */
 bool place_keeps_expired(const struct machine *m, const struct queue *q);
 
-/* Remove an expired message whose entry was dropped. Returns the records removed. */
+/* Remove an expired message whose entry was dropped. If its ttl has ended only through a gap, park it
+ * for the rest of that time instead. Returns the records removed. */
 uint32_t place_expire(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot);
 
 /* When a message of this position is over the retention; INT64_MAX = never. */
-int64_t place_retention_end(const struct queue *q, int64_t position_ms);
+int64_t place_retention_end(const struct machine *m, const struct queue *q, int64_t position_ms);
 
 /* Lower bound of the next retention deadline, made exact by a seek per priority. */
 void place_settle_retention(struct machine *m, struct queue *q);

@@ -58,6 +58,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->routes = (q->flags & (QUEUE_TIMERS | QUEUE_DELETED)) == QUEUE_TIMERS;
     out->ends_unused = unused_is_watched(q);
     out->next_due_ms = due_next_ms(m, q);
+    out->next_ttl_ms = q->earliest_ms[LANE_EXPIRE];
     out->deadlines = q->deadlines;
     out->backfills = group_state_has_gap(q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;

@@ -216,6 +216,7 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
     standing_set_cause(m->level, slot, CAUSE_NO_FAILURE);
     slot->side_bytes = 0;
     slot->expires_ms = 0;
+    slot->ttl_has_ended = false;
     if (slot->epoch != 0) {
         counter_renew(m, &slot->epoch);
     }
@@ -330,7 +331,7 @@ static uint32_t priority_of(const struct queue *q, const struct op_send_entry *e
 static bool is_undecided(const struct machine *m, const struct queue *q, int64_t due_ms)
 {
     return due_ms > m->now_ms && m->level >= LEVEL_UNDECIDED_EXPIRES &&
-           due_ms > place_retention_end(q, m->now_ms) &&
+           due_ms > place_retention_end(m, q, m->now_ms) &&
            labels_get(q->config.labels, slice_text(UNDECIDED_LABEL)).data != NULL;
 }
 

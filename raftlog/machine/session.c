@@ -487,10 +487,13 @@ static void chore_one(struct machine *m, int64_t due_ms, uint64_t number,
     memcpy(copy, id.data, sizeof copy);
     current = session_load(m, slice_of(copy, sizeof copy), &session) &&
               session.number == number;
-    if (current && session.used_ms + LIMIT_SESSION_IDLE_MS > m->now_ms &&
-        !PLANTED(session_forgotten_early)) {
+    const int64_t end_ms = current ? seen_time_end_of(MACHINE_GAPS(m, gap_ends_session),
+                                                      session.used_ms, LIMIT_SESSION_IDLE_MS)
+                                   : m->now_ms;
+
+    if (end_ms > m->now_ms && !PLANTED(session_forgotten_early)) {
         session_unfile(m, &session);
-        session_file(m, &session, session.used_ms + LIMIT_SESSION_IDLE_MS);
+        session_file(m, &session, end_ms);
         session_store(m, &session);
         --*budget;
         return;

@@ -25,12 +25,14 @@
  *   160  u64 term of the unfinished entry   168  u32 commands of it that are applied
  *   172  u32 units of its allowance that are used
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
- * `meta`, keys 'X...': skip.h; key 'E': excuse.h; key 'D': date_offset.h
+ * `meta`, keys 'X...': skip.h; key 'E': excuse.h; keys 'D' and 'O': date_offset.h
+ * `meta`, key 'G': seen_time.h
  * `meta`, key 'H': push/target.h; keys 'F...': frozen.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c, discard.h). */
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H
 
+#include "proto/planted.h"
 #include "raftlog/rules/where_cache.h"
 #include "raftlog/machine/frozen/activity.h"
 #include "raftlog/machine/admission/budget.h"
@@ -89,6 +91,7 @@ struct machine {
     /* Cluster time: the largest stamp applied; the time of the present command. */
     int64_t now_ms;
     int64_t date_offset_ms; /* see date_offset.h */
+    int64_t date_origin_ms; /* see date_offset.h */
     uint64_t next_id;
     uint32_t next_queue;
     uint32_t sessions;
@@ -155,6 +158,7 @@ struct machine {
     uint32_t run_records;
     bool checkpointing;
     struct op_buffer scratch; /* packed attributes of an answer */
+    struct time_gaps gaps;
 };
 
 /* Tell the store whether the cluster's level allows sorted runs and fragments. */
@@ -168,6 +172,9 @@ static inline uint64_t machine_position(const struct machine *m)
 {
     return m->applied * (LIMIT_ENTRY_COMMANDS + 1) + m->commands_begun;
 }
+
+/* The gaps for a rule that deletes for age. With its planted fault, the rule sees none. */
+#define MACHINE_GAPS(m, fault) (PLANTED(fault) ? &(const struct time_gaps){0} : &(m)->gaps)
 
 /* Queue 0 holds no messages: its deadlines are chores of the whole machine. */
 static inline void machine_expect_chore(struct machine *m, int64_t *earliest_ms,

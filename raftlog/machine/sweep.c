@@ -334,7 +334,7 @@ static void expire_parked(struct machine *m, struct queue *q, uint32_t *budget)
         if (place_is_purged(q, id, &slot)) {
             store_drop(m->store, TREE_PARKED);
             cost = 1 + place_sweep(m, q, id, &slot) / 16;
-        } else if (place_is_expired(m, q, &slot)) {
+        } else if (place_has_deadline_by(m, q, &slot, m->now_ms)) {
             place_drop(m, q, MESSAGE_PARKED);
             cost = 1 + place_expire(m, q, id, &slot) / 16;
         } else {

@@ -78,10 +78,13 @@ static void node_on_send(void *ctx, uint64_t raft_id, uint8_t *frame, size_t len
 
 static bool node_on_sealed(void *ctx, struct slice data)
 {
-    struct entry_reader ignored;
+    struct entry_reader entry;
+    const int rc = entry_open(data, &entry);
 
-    (void)ctx;
-    return entry_open(data, &ignored) != HF_E_CORRUPT;
+    if (rc == HF_OK) {
+        clock_watch_note_stamp(ctx, entry.stamp_ms);
+    }
+    return rc != HF_E_CORRUPT;
 }
 
 static bool node_on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
@@ -230,7 +233,7 @@ int node_seed(struct raftlog *r, const struct seed *seed, char *why, size_t size
     (void)snprintf(self.peer_address, sizeof self.peer_address, "%s", r->advertised);
     (void)snprintf(self.client_address, sizeof self.client_address, "%s",
                    r->config.client_address);
-    rc = machine_skip_ids(r->machine, node_wall(r));
+    rc = machine_prepare_seed(r->machine, node_wall(r));
     if (rc == HF_OK) {
         rc = roster_pack(&self, &mark.membership.members[0]);
     }
@@ -356,12 +359,13 @@ static void turn_serving(struct raftlog *r)
         r->outage_ms = begin_time(r, now);
         stall_begin(&r->stall, now);
         r->opening = true;
+        r->may_owe_gap = true;
         r->opening_ms = now;
         r->serving = true;
         r->serving_term = term;
         report_all(r); /* of the time, too: whoever leads next shall know it */
     }
-    if (r->opening && !level_comes_first(r, now)) {
+    if (r->opening && !clock_watch_gap_comes_first(r, now) && !level_comes_first(r, now)) {
         r->opening = false;
         lost_leases_excuse(r); /* before a timer can end those leases */
         r->events->serving(r->ctx, true, term, r->outage_ms);

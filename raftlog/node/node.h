@@ -253,7 +253,7 @@ struct raftlog {
     /* What the owner was told last. */
     bool serving;
     uint64_t serving_term;
-    bool opening; /* `serving`, but the owner is not told yet: see level_comes_first */
+    bool opening; /* `serving`, but the owner is not told until a gap or a level is logged */
     int64_t opening_ms; /* When this node last began to serve as the leader. */
     int64_t outage_ms;
     struct roster_entry status_members[RAFTLOG_PEERS_MAX]; /* lent by raftlog_status */
@@ -296,6 +296,10 @@ struct raftlog {
     /* clock_watch.c */
     int64_t own_clock_ms; /* The wall clock minus the monotonic one, at the last tick. */
     uint64_t gap_seconds; /* For how long clocks and the date have been far apart. */
+    int64_t last_stamp_ms;      /* Of the last entry that went to this node's log. */
+    int64_t last_stamp_mono_ms; /* When it did. */
+    bool may_owe_gap;           /* The time before this term is not accounted for yet. */
+    bool is_logging_gap;
 
     /* watch.c */
     int64_t handover_ms, handover_pause_ms; /* the last one for being slow or stuck */
@@ -406,6 +410,11 @@ void node_found_restored(struct raftlog *r, const struct seed *seed);
 
 void clock_watch_tick(struct raftlog *r, int64_t now);
 void clock_watch_second(struct raftlog *r, int64_t now);
+/* Call this with the stamp of each entry that goes to the log. */
+void clock_watch_note_stamp(struct raftlog *r, int64_t stamp_ms);
+/* A new leader calls this until it returns false, and proposes nothing else meanwhile. It logs the
+ * time since the last stamp as a gap, as far as this node has not seen it pass. */
+bool clock_watch_gap_comes_first(struct raftlog *r, int64_t now);
 /* On a leader: bring the offset of dates to the clocks of the majority. */
 void clock_watch_adjust_offset(struct raftlog *r, int64_t now);
 /* For raftlog_problem. */

@@ -56,8 +56,8 @@ static void check_command(const struct command *c, struct arena *arena)
         }
         return;
     case COMMAND_GRACE:
-        (void)command_unpack_grace(c->body,
-                                   &until_ms); /* refused or not: it must not crash */
+        /* refused or not: it must not crash */
+        (void)command_unpack_grace(c->body, &until_ms, &(int64_t){0});
         return;
     default:
         check_fields(c, arena);

@@ -411,6 +411,15 @@ void rig_grace(struct rig *r, int64_t until_ms)
     (void)apply_command(r, COMMAND_GRACE, slice_of(body, sizeof body));
 }
 
+void rig_gap(struct rig *r, int64_t length_ms)
+{
+    uint8_t body[16];
+
+    r->now_ms += length_ms;
+    command_pack_grace_with_gap(0, length_ms, body);
+    (void)apply_command(r, COMMAND_GRACE, slice_of(body, sizeof body));
+}
+
 void rig_excuse(struct rig *r, int64_t failed_ms)
 {
     uint8_t body[8];

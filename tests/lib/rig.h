@@ -79,6 +79,8 @@ void rig_level(struct rig *r, uint32_t level);
 /* The same for the last raise of a rig_test_from. In its second run, this raises to the highest. */
 void rig_cross(struct rig *r, uint32_t level);
 void rig_grace(struct rig *r, int64_t until_ms);
+/* Move the time forward by a gap (raftlog/machine/seen_time.h). */
+void rig_gap(struct rig *r, int64_t length_ms);
 void rig_excuse(struct rig *r, int64_t failed_ms);
 
 /* Shorthands; each checks that the operation itself was not refused, unless it returns

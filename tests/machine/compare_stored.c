@@ -19,7 +19,8 @@ static const char *find_difference(const struct model_message *msg,
 {
     const struct op_send_entry *sent = msg->sent;
 
-    if (slot->expires_ms != msg->expires_ms) {
+    if (slot->expires_ms != msg->expires_ms ||
+        slot_awaits_deletion(slot) != model_awaits_deletion(msg)) {
         return "expiry";
     }
     if (slot->position_ms != msg->position_ms) {

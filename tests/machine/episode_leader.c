@@ -192,10 +192,27 @@ void leader_set_level(struct episode *e, uint32_t level)
     e->model.level = level;
 }
 
+static void leader_gap(struct episode *e)
+{
+    static const uint64_t bounds_ms[] = {2000, 60000, 7200000, 864000000};
+    const int64_t length_ms = 1 + (int64_t)below(e, bounds_ms[below(e, 4)]);
+
+    if (e->rig.now_ms < e->model.now_ms) {
+        e->rig.now_ms = e->model.now_ms;
+    }
+    rig_gap(&e->rig, length_ms);
+    note_command(e, COMMAND_GRACE);
+    model_gap(&e->model, length_ms);
+}
+
 void leader_grace(struct episode *e)
 {
     const int64_t until_ms = e->model.now_ms + (int64_t)below(e, 5000);
 
+    if (e->model.level >= LEVEL_SEEN_TIME && e->model.gap_count < MODEL_GAPS && one_in(e, 2)) {
+        leader_gap(e);
+        return;
+    }
     rig_grace(&e->rig, until_ms);
     note_command(e, COMMAND_GRACE);
     model_grace(&e->model, until_ms);

@@ -230,7 +230,8 @@ enum gone_reason model_recall(const struct model *m, uint64_t id, uint32_t *epoc
 
         /* To the end of its minute, and five more. */
         if (g->id == id &&
-            (g->at_ms / 60000 + 1) * 60000 + MODEL_MEMORY_MS > m->now_ms) {
+            (model_seen_between(m, 0, g->at_ms) / 60000 + 1) * 60000 + MODEL_MEMORY_MS >
+                model_age_ms(m, 0)) {
             *epoch = g->epoch;
             return g->reason;
         }

@@ -17,6 +17,7 @@
 #define MODEL_FIRST_READER 7 /* From here on, queues can be consumer groups: model_name_readers. */
 #define MODEL_READERS   3
 #define MODEL_KEPT      LIMIT_FIRE /* messages of one history */
+#define MODEL_GAPS 64 /* With more, the machine would join some. */
 #define MODEL_EXCUSES   64
 #define MODEL_ACTOR     "tester" /* The rig gives every command this name. */
 #define MODEL_SESSIONS  3
@@ -141,6 +142,7 @@ struct model_message {
     bool is_old_retry;  /* that happened below level 11 */
     bool lapsed, repeated;
     bool is_set_aside;
+    bool ttl_has_ended; /* through a gap; it counts only while it has an expiry */
     enum model_last_attempt last_attempt;
     int64_t first_position_ms; /* 0 = no retry has changed its position */
     int expiries;       /* of its leases in a row, from level 5 on */
@@ -211,7 +213,8 @@ struct model_bundle {
     const struct op_send_entry *final_job; /* NULL = it has none */
     bool waits_for_dead, is_cancelling, requires_success, remembers_parts;
     bool may_wait; /* Its queue has been frozen since the last FIRE. */
-    int64_t deadline_ms, ended_ms;
+    int64_t deadline_ms; /* without the gaps */
+    int64_t ended_ms;
     uint64_t total, succeeded, removed, final_id;
     uint64_t unswept; /* At most this many of `removed` are not swept yet. */
     uint64_t duplicates;
@@ -549,6 +552,10 @@ struct model {
     uint32_t next_queue;
     int64_t now_ms;
     int64_t grace_ms;
+    struct {
+        int64_t from_ms, to_ms;
+    } gaps[MODEL_GAPS];
+    uint32_t gap_count;
     char why[400];
 };
 
@@ -576,6 +583,8 @@ int model_tx_content(const struct model *m, const struct op_tx *op, uint32_t *it
 
 void model_fire(struct model *m, uint32_t queue_number); /* 0: chores */
 void model_grace(struct model *m, int64_t until_ms);
+/* The time that has just passed was a gap. */
+void model_gap(struct model *m, int64_t length_ms);
 
 bool model_check_stats(struct model *m, int queue, const struct op_queue_info *info);
 bool model_check_acked(struct model *m, int queue, const struct op_receive_reply *page);

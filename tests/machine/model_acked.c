@@ -78,7 +78,7 @@ void model_acked(struct model *m, const struct model_message *msg)
 
 void model_acked_fire(struct model *m, int queue)
 {
-    int64_t past = m->now_ms - m->queues[queue].config.retain_acked;
+    int64_t past = model_younger_from(m, m->queues[queue].config.retain_acked) - 1;
     struct model_acked *a;
 
     while ((a = model_acked_oldest(m, queue, 0)) != NULL &&

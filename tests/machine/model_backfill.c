@@ -60,7 +60,7 @@ static void begin(struct model *m, struct model_topic *t, int queue, bool from_f
 {
     struct model_queue *q = &m->queues[queue];
     const bool is_young = t->published == t->kept_count ||
-                          m->now_ms - t->created_ms < model_history_keep_ms(t);
+                          model_age_ms(m, t->created_ms) < model_history_keep_ms(t);
     const bool gets_all =
         t->is_protected || (q->sent == 0 && (from_first || is_young ||
                                              !model_backfill_has_peer(m, t, queue)));
@@ -298,7 +298,7 @@ void model_backfill_note_life(struct model *m, int queue)
     const struct model_topic *t = model_backfill_topic(m, queue);
     struct model_backfill *b = &m->queues[queue].backfill;
 
-    if (t != NULL && b->seen_ms + model_history_keep_ms(t) <= m->now_ms) {
+    if (t != NULL && model_age_ms(m, b->seen_ms) >= model_history_keep_ms(t)) {
         b->may_lack_claim = true;
     }
     b->seen_ms = m->now_ms;

@@ -94,7 +94,7 @@ static void end(struct model *m, struct model_bundle *b, enum bundle_state state
 
     b->state = state;
     b->ended_ms = m->now_ms;
-    b->deadline_ms = m->now_ms + (kept_ms > DAY_MS ? kept_ms : DAY_MS);
+    b->deadline_ms = model_age_ms(m, 0) + (kept_ms > DAY_MS ? kept_ms : DAY_MS);
 }
 
 void model_bundle_purge(struct model *m, int queue, int64_t before_ms)
@@ -103,8 +103,8 @@ void model_bundle_purge(struct model *m, int queue, int64_t before_ms)
         struct model_bundle *b = &m->bundles[i];
 
         if (is_there(m, i) && b->state >= BUNDLE_FINISHED && b->ended_ms < before_ms &&
-            b->deadline_ms > m->now_ms) {
-            b->deadline_ms = m->now_ms;
+            b->deadline_ms > model_age_ms(m, 0)) {
+            b->deadline_ms = model_age_ms(m, 0);
         }
     }
 }
@@ -221,7 +221,7 @@ static int open_bundle(struct model *m, int queue, const struct op_bundle_open *
             .waits_for_dead = op->on_dead != ON_DEAD_CONTINUE,
             .requires_success = op->on_dead == ON_DEAD_REQUIRE_SUCCESS,
             .remembers_parts = m->level >= 8,
-            .deadline_ms = m->now_ms + op->close_within_ms};
+            .deadline_ms = model_age_ms(m, 0) + op->close_within_ms};
     }
     return HF_OK;
 }
@@ -525,7 +525,7 @@ void model_bundle_fire(struct model *m, int queue)
     for (int i = queue; queue < 2 && i < MODEL_BUNDLES; i += 2) {
         b = &m->bundles[i];
         if (!is_there(m, i) || b->state == BUNDLE_CLOSED ||
-            b->deadline_ms > m->now_ms) {
+            b->deadline_ms > model_age_ms(m, 0)) {
             continue;
         }
         if (b->state == BUNDLE_OPEN) {

@@ -3,6 +3,7 @@
 #include "tests/machine/model_inside.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 /* Parked over its time: another life. */
 static void park_again(const struct model *m, struct model_message *msg)
@@ -33,11 +34,35 @@ bool model_over(struct model *m, struct model_message *msg, bool given_up,
     return given_up;
 }
 
+/* How much of an expired message's time no node has seen pass. */
+static int64_t rest_ms(const struct model *m, const struct model_message *msg)
+{
+    const int64_t retention = m->queues[msg->queue].config.retention;
+    const int64_t since_ms = model_awaits_deletion(msg) ? msg->position_ms : msg->sent_ms;
+    const int64_t of_ttl_ms = msg->expires_ms - since_ms - model_age_ms(m, since_ms);
+
+    if (msg->expires_ms == 0) {
+        return 0;
+    }
+    return retention == 0 ? of_ttl_ms
+                          : MIN(of_ttl_ms, retention - model_age_ms(m, model_first_position(msg)));
+}
+
 void model_expire(struct model *m, struct model_message *msg)
 {
     const struct model_config *c = &m->queues[msg->queue].config;
+    const int64_t unseen_ms = rest_ms(m, msg);
 
     model_leave(m, msg);
+    if (unseen_ms > 0) {
+        park_again(m, msg);
+        msg->due_ms = 0;
+        msg->expires_ms = m->now_ms + unseen_ms;
+        msg->ttl_has_ended = true;
+        (void)snprintf(msg->error, sizeof msg->error, "expired");
+        model_enter(m, msg, MESSAGE_PARKED);
+        return;
+    }
     m->queues[msg->queue].expired++;
     if (c->on_expire == 0 || (m->level < 4 && c->dead_letter[0] == '\0')) {
         model_remember(m, msg->id, GONE_EXPIRED, 0);
@@ -162,8 +187,7 @@ static void fire_steps(struct model *m, int queue, int step, int last)
 
     for (; step <= last; step++) {
         int64_t before_ms =
-            m->now_ms + 1 -
-            (step >= READY_OVER ? m->queues[queue].config.retention : 0);
+            model_younger_from(m, step >= READY_OVER ? m->queues[queue].config.retention : 0);
         struct model_message *msg;
 
         while ((msg = first_of(m, queue, (enum step)step, before_ms, ever)) != NULL) {
@@ -206,7 +230,7 @@ void model_stranded_begin(struct model *m, int queue)
 
 static bool is_stranded(const struct model_config *c, const struct model_message *msg)
 {
-    if (msg->is_set_aside) {
+    if (msg->is_set_aside || model_awaits_deletion(msg)) {
         return false;
     }
     return msg->stranded || (model_is_given_up(c, msg) && !msg->ended &&

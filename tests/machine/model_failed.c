@@ -224,6 +224,9 @@ static bool change_dead(struct model *m, int queue, struct model_message *msg,
     if (model_once_taken(m, queue, msg)) {
         return false;
     }
+    if (msg->queue == queue && model_awaits_deletion(msg)) {
+        return false;
+    }
     if (msg->queue == queue) {
         if (ordered && c->retention != 0 && c->dead_letter[0] != '\0' &&
             c->on_group_dead == 0 && !msg->is_set_aside) {

@@ -8,8 +8,8 @@ bool model_is_expired(const struct model *m, const struct model_message *msg)
 {
     int64_t retention = m->queues[msg->queue].config.retention;
 
-    return (msg->expires_ms != 0 && msg->expires_ms <= m->now_ms) ||
-           (retention != 0 && model_first_position(msg) + retention <= m->now_ms);
+    return (msg->expires_ms != 0 && msg->expires_ms <= m->now_ms) || model_awaits_deletion(msg) ||
+           (retention != 0 && model_age_ms(m, model_first_position(msg)) >= retention);
 }
 
 bool model_is_given_up(const struct model_config *c, const struct model_message *msg)
@@ -199,7 +199,7 @@ static void fire_chores(struct model *m)
 {
     for (int i = 0; i < MODEL_SESSIONS; i++) {
         if (m->sessions[i].exists && !model_timer_is_frozen(m, "producer-sessions") &&
-            m->sessions[i].used_ms + LIMIT_SESSION_IDLE_MS <= m->now_ms) {
+            model_age_ms(m, m->sessions[i].used_ms) >= LIMIT_SESSION_IDLE_MS) {
             memset(&m->sessions[i], 0, sizeof m->sessions[i]);
         }
     }

@@ -161,7 +161,7 @@ static bool may_detach(struct model *m, const struct model_topic *t, int queue)
     const int64_t longest_ms = MAX(TOPIC_HISTORY_GROUP_MS, model_history_keep_ms(t));
 
     return q->backfill.may_rest && !q->backfill.has_gap && t->absent_after_ms != 0 &&
-           q->backfill.seen_ms + t->absent_after_ms <= m->now_ms &&
+           model_age_ms(m, q->backfill.seen_ms) >= t->absent_after_ms &&
            q->config.retention != 0 && q->config.retention <= longest_ms &&
            q->config.on_expire == 0 && q->paused == PAUSE_NONE &&
            q->push.version == 0 && model_count_state(m, queue, MESSAGE_LEASED) == 0 &&

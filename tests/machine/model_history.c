@@ -84,7 +84,7 @@ void model_history_fire(struct model *m, struct model_topic *t)
     const int64_t keep_ms =
         t->keep_ms == 0 && t->is_protected ? 7 * DAY_MS : model_history_keep_ms(t);
 
-    while (t->kept_count > 0 && t->kept[0].routed_ms + keep_ms <= m->now_ms) {
+    while (t->kept_count > 0 && model_age_ms(m, t->kept[0].routed_ms) >= keep_ms) {
         drop_oldest(m, t);
     }
 }
@@ -124,7 +124,7 @@ static bool is_claimed(const struct model *m, const struct model_topic *t,
 
         if (kept->is_claimed[i] && kept->debts[i] == DEBT_OWED &&
             q->backfill.state == BACKFILL_DETACHED && !q->backfill.may_lack_claim &&
-            q->backfill.seen_ms + model_history_keep_ms(t) > m->now_ms) {
+            model_age_ms(m, q->backfill.seen_ms) < model_history_keep_ms(t)) {
             return true;
         }
     }

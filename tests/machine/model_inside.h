@@ -26,6 +26,7 @@
  *   model_standing.c  the state of a job, and the position of a retry
  *   model_bundle.c  bundles and their final jobs
  *   model_expire.c  what is over its time, what is purged
+ *   model_gap.c     the gaps of cluster time
  *   model_once.c    dedup ids
  *   model_tx.c      transactions
  *   model_consumer.c  consumer sessions
@@ -63,6 +64,17 @@ void model_take_away(struct model *m, struct model_message *msg);
 void model_remember(struct model *m, uint64_t id, enum gone_reason reason,
                     uint32_t epoch);
 enum gone_reason model_recall(const struct model *m, uint64_t id, uint32_t *epoch);
+
+/* The length of a span without its gaps. */
+int64_t model_seen_between(const struct model *m, int64_t from_ms, int64_t to_ms);
+int64_t model_age_ms(const struct model *m, int64_t since_ms);
+/* The first time that is not yet this old. */
+int64_t model_younger_from(const struct model *m, int64_t age_ms);
+
+static inline bool model_awaits_deletion(const struct model_message *msg)
+{
+    return msg->ttl_has_ended && msg->expires_ms != 0;
+}
 
 bool model_is_expired(const struct model *m, const struct model_message *msg);
 void model_expire(struct model *m, struct model_message *msg);

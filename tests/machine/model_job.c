@@ -87,14 +87,14 @@ void model_job_fire(struct model *m, int queue)
 {
     const struct model_config *c = &m->queues[queue].config;
 
-    forget(m, queue, m->now_ms - keep_ms(m, queue) + 1);
+    forget(m, queue, model_younger_from(m, keep_ms(m, queue)));
     /* The model does not count the bytes of a history, so it cannot tell which of these are left. */
     for (int i = 0;
          c->keep_finished == 0 && c->retain_acked_bytes != 0 && i < MODEL_JOBS; i++) {
         struct model_job *job = &m->jobs[i];
 
         if (job->queue == m->queues[queue].number && job->memory == MODEL_JOB_KEPT &&
-            job->ended_ms + HISTORY_SHORT_MS <= m->now_ms) {
+            model_age_ms(m, job->ended_ms) >= HISTORY_SHORT_MS) {
             job->memory = MODEL_JOB_UNCERTAIN;
         }
     }
@@ -281,7 +281,7 @@ static bool is_remembered(const struct model *m, const struct op_job *got,
                                            [ACK_MEANS_UNREPORTED] = JOB_UNKNOWN};
 
     if (job->level < 8 || (got->state == JOB_UNKNOWN &&
-                           job->ended_ms + LIMIT_ACK_MEMORY_MS <= m->now_ms)) {
+                           model_age_ms(m, job->ended_ms) >= LIMIT_ACK_MEMORY_MS)) {
         return true;
     }
     return job->reason == GONE_ACKED

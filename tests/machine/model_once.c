@@ -192,6 +192,7 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
     msg->body_bytes = e->body.len;
     msg->bytes = e->body.len + e->attributes.len;
     msg->sent = model_keep_entry(m, e);
+    msg->ttl_has_ended = false;
     msg->expires_ms = e->ttl.set ? due_ms + e->ttl.value : 0;
     msg->due_ms = due_ms > m->now_ms ? due_ms : 0;
     msg->group = msg->own_group = model_group_of(e->group);

@@ -479,6 +479,9 @@ bool model_settle(struct model *m, const struct op_settle *op,
 
 bool model_unpark(struct model *m, struct model_message *msg)
 {
+    if (model_awaits_deletion(msg)) {
+        return false;
+    }
     model_meet(m, ACT_RETRY, msg);
     model_leave(m, msg);
     if (model_is_expired(m, msg)) {
@@ -535,7 +538,7 @@ bool model_kick(struct model *m, const struct op_kick *op, const struct op_reply
         kicked = model_unpark(m, msg);
     } else {
         while (kicked < op->count && (msg = oldest_parked(m, queue, after)) != NULL) {
-            if (model_once_taken(m, queue, msg)) {
+            if (model_awaits_deletion(msg) || model_once_taken(m, queue, msg)) {
                 after = (struct model_spot){.at = msg->position_ms, .id = msg->id};
                 skipped++;
             } else {

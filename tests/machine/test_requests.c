@@ -159,6 +159,12 @@ int64_t raftlog_date_offset_ms(const struct raftlog *r)
     return 0;
 }
 
+int64_t raftlog_time_lag_ms(const struct raftlog *r)
+{
+    (void)r;
+    return 0;
+}
+
 int64_t raftlog_now_ms(const struct raftlog *r)
 {
     (void)r;

@@ -125,7 +125,7 @@ struct leader_queue *leader_get(struct leader *l, uint32_t number)
     q->leader = l;
     q->turn.go_on = leader_on_queue_turn;
     q->number = number;
-    q->next_due_ms = INT64_MAX;
+    q->next_due_ms = q->next_ttl_ms = INT64_MAX;
     bucket = leader_bucket(l, number);
     q->hash_next = *bucket;
     *bucket = q;
@@ -253,6 +253,7 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     }
     q->ready = q->deleted || seen->deleted ? 0 : seen->ready;
     q->next_due_ms = seen->next_due_ms;
+    q->next_ttl_ms = seen->next_ttl_ms;
     q->rate = seen->rate;
     q->bucket = seen->bucket;
     q->deadlines = seen->deadlines;
@@ -406,7 +407,10 @@ static void leader_on_timer(uv_timer_t *timer)
         leader_load(l);
     }
     while ((item = wheel_pop(&l->rate_wakes, raftlog_now_ms(l->log))) != NULL) {
-        leader_look_later(l, OWNER(item, struct leader_queue, rate_wake));
+        struct leader_queue *q = OWNER(item, struct leader_queue, rate_wake);
+
+        q->awaits_step = false;
+        leader_look_later(l, q);
     }
     leader_follow(l);
     now_ms = raftlog_now_ms(l->log);

@@ -45,6 +45,8 @@ struct leader_queue {
     struct bucket_rule rate;
     struct bucket bucket;
     struct wheel_item rate_wake;
+    int64_t next_ttl_ms;
+    bool awaits_step; /* It delivers nothing until its rate_wake: see leader_awaits_step. */
     /* This limits deliveries while disks are nearly full: see FULL DISKS in leader_wake_receives.c. */
     struct {
         uint64_t received, acked;
@@ -156,7 +158,7 @@ struct leader {
     } space;
     struct wheel due;
     struct wheel timeouts;
-    /* The queues whose receives wait for the rate limit or for disk space. */
+    /* The queues whose receives wait for the rate limit, for disk space or for a step of time. */
     struct wheel rate_wakes;
     /* The next checks of the queues that are deleted when unused. */
     struct wheel looks;

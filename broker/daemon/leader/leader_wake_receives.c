@@ -27,9 +27,11 @@
 #include "broker/daemon/leader/leader_inside.h"
 #include "broker/base/log.h"
 #include "proto/check.h"
+#include "proto/planted.h"
 
 #include <sys/param.h>
 
+#define STEP_LOOK_MS 100
 #define PROBE_MS      10000
 #define ALLOWANCE_MAX 1024
 
@@ -70,6 +72,26 @@ static bool leader_awaits_acks(struct leader *l, struct leader_queue *q)
     wheel_arm(&l->rate_wakes, &q->rate_wake, now_ms + LEADER_NO_SPACE_MS);
     leader_set_timer(l);
     return true;
+}
+
+/* After a sleep, cluster time lags until it steps. A ttl that the step will end has really ended
+ * already, so a waiter for such a queue is offered nothing. True: the line of `q` is served again soon. */
+static bool leader_awaits_step(struct leader *l, struct leader_queue *q, const struct waiter *w)
+{
+    const int64_t lag_ms = raftlog_time_lag_ms(l->log);
+
+    for (uint32_t i = 0; lag_ms > 0 && !PLANTED(ttl_ignores_lag) && i < w->want_count; i++) {
+        const struct leader_queue *wanted = leader_find(l, w->wants[i].queue);
+        const int64_t now_ms = raftlog_now_ms(l->log);
+
+        if (wanted != NULL && wanted->next_ttl_ms <= now_ms + lag_ms) {
+            q->awaits_step = true;
+            wheel_arm(&l->rate_wakes, &q->rate_wake, now_ms + STEP_LOOK_MS);
+            leader_set_timer(l);
+            return true;
+        }
+    }
+    return false;
 }
 
 static uint64_t leader_ready(const struct leader *l, const struct leader_queue *q)
@@ -256,7 +278,7 @@ static void leader_offer_all(struct leader *l, struct leader_queue *q)
         struct waiter *w = leader_next(l, q, &share);
         size_t step_bytes;
 
-        if (w == NULL) {
+        if (w == NULL || leader_awaits_step(l, q, w)) {
             if (leader_end_pass(q)) {
                 continue;
             }
@@ -306,7 +328,8 @@ void leader_expect(struct leader *l, uint32_t queue, uint32_t count)
         struct waiter *w = waiter_next(&q->line, count, &share);
 
         /* The oldest waiter keeps its turn: if it may refuse these messages, all wait. */
-        if (w == NULL || w != q->line.first->waiter || w->filters) {
+        if (w == NULL || w != q->line.first->waiter || w->filters ||
+            leader_awaits_step(l, q, w)) {
             return;
         }
         count -= share;
@@ -328,7 +351,7 @@ static bool leader_may_find(const struct leader *l, const struct waiter *w)
             continue;
         }
         q = OWNER(place->line, struct leader_queue, line);
-        if (leader_ready(l, q) > 0 && (!q->single || leader_admits(q, w))) {
+        if (leader_ready(l, q) > 0 && !q->awaits_step && (!q->single || leader_admits(q, w))) {
             return true;
         }
     }

@@ -83,7 +83,7 @@ int user_token_decode(struct slice value, struct user_token *out)
     out->parent = bytes_get_u64(value.data) & PARENT_MASK;
     out->number = bytes_get_u64(value.data + 8);
     out->created_ms = bytes_get_i64(value.data + 16);
-    out->expires_ms = bytes_get_i64(value.data + 24);
+    out->pinned_expiry_ms = bytes_get_i64(value.data + 24);
     memcpy(out->hash, value.data + 32, USER_HASH_BYTES);
     return HF_OK;
 }
@@ -391,7 +391,7 @@ void apply_user_remove(struct machine *m, const struct apply *a)
 void apply_token_create(struct machine *m, const struct apply *a)
 {
     const struct op_token_create *op = &a->request->token_create;
-    const int64_t expires_ms = op->expires_at.set ? op->expires_at.value : 0;
+    const int64_t expires_ms = date_offset_pin(m, op->expires_at.set ? op->expires_at.value : 0);
     uint8_t at[TOKEN_RECORD_BYTES];
     uint8_t room[USER_KEY_MAX];
     struct slice key = user_key(room, op->user, op->name);
@@ -410,7 +410,7 @@ void apply_token_create(struct machine *m, const struct apply *a)
             parent = old.parent; /* a token that replaces itself takes its place */
         }
         /* A new number ends the token's logins, so an unchanged token keeps its number. */
-        if (m->level >= 8 && parent == old.parent && expires_ms == old.expires_ms &&
+        if (m->level >= 8 && parent == old.parent && expires_ms == old.pinned_expiry_ms &&
             slice_equal(op->hash, slice_of(old.hash, USER_HASH_BYTES))) {
             kept_number = old.number;
         }

@@ -9,7 +9,8 @@
  * `token`, key user, 0, name:
  *     0  u8 version = 1    1  u56 number of the parent (0 = none, and before level 4)
  *     8  u64 number    16  i64 created
- *    24  i64 expires (0 = never)    32  32 bytes SHA-256 of the token
+ *    24  i64 expires (0 = never), pinned to its date (date_offset.h)
+ *    32  32 bytes SHA-256 of the token
  * `thash`, key SHA-256 of a token: its key in `token`
  * `grant`, key user, 0, scope: u32 sum of enum right
  * `meta`, key 'U': u32 users, u64 next number.
@@ -52,7 +53,7 @@ struct user_token {
     uint64_t number;
     uint64_t parent;
     int64_t created_ms;
-    int64_t expires_ms;
+    int64_t pinned_expiry_ms;
     uint8_t hash[USER_HASH_BYTES];
 };
 

@@ -59,7 +59,7 @@ bool machine_find_token(struct machine *m, const uint8_t hash[32],
         return false;
     }
     out->number = token.number;
-    out->expires_ms = token.expires_ms;
+    out->expires_ms = date_offset_unpin(m, token.pinned_expiry_ms);
     out->user_number = user.number;
     out->disabled = user.disabled;
     return true;
@@ -244,10 +244,13 @@ static bool find_expiring_token(struct machine *m, struct slice user, int64_t no
 
     out->expires_ms = 0;
     while (more && user_key_of(key, user, &name)) {
-        if (user_token_decode(value, &token) == HF_OK && name.len <= LIMIT_USER &&
-            token.expires_ms > now_ms &&
-            (out->expires_ms == 0 || token.expires_ms < out->expires_ms)) {
-            out->expires_ms = token.expires_ms;
+        const int64_t expires_ms = user_token_decode(value, &token) == HF_OK
+                                       ? date_offset_unpin(m, token.pinned_expiry_ms)
+                                       : 0;
+
+        if (name.len <= LIMIT_USER && expires_ms > now_ms &&
+            (out->expires_ms == 0 || expires_ms < out->expires_ms)) {
+            out->expires_ms = expires_ms;
             out->name_len = name.len;
             memcpy(out->name, name.data, name.len);
         }
@@ -322,7 +325,7 @@ static bool page_one(struct page *p, struct slice name, struct slice value)
         p->reply->token_list.tokens[p->count] =
             (struct op_token_info){.name = own,
                                    .created_at = token.created_ms,
-                                   .expires_at = token.expires_ms};
+                                   .expires_at = date_offset_unpin(p->m, token.pinned_expiry_ms)};
         return true;
     default:
         p->reply->grant_list.grants[p->count] =

@@ -119,8 +119,10 @@ uint64_t expendable_expire_bundles(struct machine *m, struct queue *q,
 
     for (; *budget > 0 && next_bundle(m, q, due_ms, number, &b); --*budget) {
         if (bundle_has_ended(&b) && b.ended_ms < before_ms &&
-            b.deadline_ms > m->now_ms) {
-            b.deadline_ms = m->now_ms;
+            bundle_deadline_ms(m, &b) > m->now_ms) {
+            /* No gap can prolong a period of zero. */
+            b.deadline_ms = m->level >= LEVEL_SEEN_TIME ? b.ended_ms : m->now_ms;
+            b.postponed_ms = 0;
             bundle_store(m, &b);
             count++;
         }

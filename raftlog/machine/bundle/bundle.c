@@ -15,6 +15,9 @@
 #define HEAD_BYTES_MAX    104U
 #define FLAG_CANCELLING   1U
 #define FLAG_STUCK        2U
+#define FLAG_POSTPONED    4U
+#define POSTPONED_BYTES   8U
+#define RECORD_BYTES_MAX  (HEAD_BYTES_MAX + POSTPONED_BYTES + LIMIT_KEY)
 /* A bundle that has ended is kept at least this long, and so is its name. */
 #define KEPT_MS 86400000LL
 
@@ -36,12 +39,22 @@ bool bundle_is_stuck(const struct bundle *b)
     return bundle_has_ended(b) ? b->state == BUNDLE_ABANDONED : is_held_by_failures(b);
 }
 
+int64_t bundle_deadline_ms(const struct machine *m, const struct bundle *b)
+{
+    const int64_t since_ms = bundle_has_ended(b) ? b->ended_ms : b->opened_ms;
+
+    return seen_time_end_of(MACHINE_GAPS(m, gap_ends_bundle), since_ms, b->deadline_ms - since_ms);
+}
+
 int64_t bundle_due_ms(const struct bundle *b)
 {
     if (b->state == BUNDLE_CLOSED) {
         return bundle_is_complete(b) ? b->closed_ms : 0;
     }
-    return b->is_cancelling ? b->ended_ms : b->deadline_ms;
+    if (b->is_cancelling) {
+        return b->ended_ms;
+    }
+    return b->postponed_ms != 0 ? b->postponed_ms : b->deadline_ms;
 }
 
 uint64_t bundle_charge(const struct bundle *b)
@@ -96,15 +109,16 @@ struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
 /* ---- the record ---- */
 
 static struct slice encode(const struct bundle *b,
-                           uint8_t at[HEAD_BYTES_MAX + LIMIT_KEY])
+                           uint8_t at[RECORD_BYTES_MAX])
 {
-    const uint32_t head = b->remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES;
+    uint32_t head = b->remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES;
 
     at[0] = b->remembers_parts ? VERSION_REMEMBERS : VERSION;
     at[1] = (uint8_t)b->state;
     at[2] = (uint8_t)b->on_dead;
     at[3] = (uint8_t)((b->is_cancelling ? FLAG_CANCELLING : 0) |
-                      (b->is_filed_as_stuck ? FLAG_STUCK : 0));
+                      (b->is_filed_as_stuck ? FLAG_STUCK : 0) |
+                      (b->postponed_ms != 0 ? FLAG_POSTPONED : 0));
     bytes_put_u32(at + 4, b->final_bytes);
     bytes_put_i64(at + 8, b->opened_ms);
     bytes_put_i64(at + 16, b->closed_ms);
@@ -118,6 +132,10 @@ static struct slice encode(const struct bundle *b,
     bytes_put_u64(at + 80, b->next_to_cancel);
     bytes_put_u64(at + 88, b->repeat_bytes);
     bytes_put_u64(at + 96, b->duplicates);
+    if (b->postponed_ms != 0) {
+        bytes_put_i64(at + head, b->postponed_ms);
+        head += POSTPONED_BYTES;
+    }
     memcpy(at + head, b->name, b->name_len);
     return slice_of(at, head + b->name_len);
 }
@@ -126,7 +144,9 @@ static bool decode(struct slice value, struct bundle *b)
 {
     const uint8_t *at = value.data;
     const bool remembers_parts = value.len > 0 && at[0] == VERSION_REMEMBERS;
-    const uint32_t head = remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES;
+    const bool is_postponed = value.len > 3 && (at[3] & FLAG_POSTPONED) != 0;
+    const uint32_t head =
+        (remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES) + (is_postponed ? POSTPONED_BYTES : 0);
 
     if (value.len <= head || value.len > head + LIMIT_KEY ||
         (at[0] != VERSION && !remembers_parts) || at[1] < BUNDLE_OPEN ||
@@ -152,6 +172,7 @@ static bool decode(struct slice value, struct bundle *b)
     b->next_to_cancel = bytes_get_u64(at + 80);
     b->repeat_bytes = remembers_parts ? bytes_get_u64(at + 88) : 0;
     b->duplicates = remembers_parts ? bytes_get_u64(at + 96) : 0;
+    b->postponed_ms = is_postponed ? bytes_get_i64(at + head - POSTPONED_BYTES) : 0;
     b->name_len = value.len - head;
     memcpy(b->name, at + head, b->name_len);
     b->filed_ms = bundle_due_ms(b);
@@ -375,7 +396,7 @@ void bundle_store(struct machine *m, struct bundle *b)
 {
     const int64_t due_ms = bundle_due_ms(b);
     uint8_t key[BUNDLE_DUE_KEY_BYTES];
-    uint8_t value[HEAD_BYTES_MAX + LIMIT_KEY];
+    uint8_t value[RECORD_BYTES_MAX];
 
     file_as_stuck(m, b, m->level >= LEVEL_SAFE_BUNDLES && bundle_is_stuck(b));
     store_put(m->store, TREE_BUNDLE,
@@ -437,6 +458,7 @@ void bundle_end(struct machine *m, struct bundle *b, enum bundle_state state)
     b->state = state;
     b->ended_ms = m->now_ms;
     b->deadline_ms = m->now_ms + (history_ms > KEPT_MS ? history_ms : KEPT_MS);
+    b->postponed_ms = 0;
     bundle_store(m, b);
     bundle_expect(m, q);
     ending_announce(m, q, b->number);

@@ -15,7 +15,8 @@
  *
  * The record:
  *     0  u8 version = 1    1  u8 enum bundle_state    2  u8 enum bundle_on_dead
- *     3  u8 flags: 1 = its parts are being cancelled, 2 = it has a BUNDLE_KEY_STUCK
+ *     3  u8 flags: 1 = its parts are being cancelled, 2 = it has a BUNDLE_KEY_STUCK,
+ *        4 = it is postponed
  *     4  u32 bytes of its BUNDLE_KEY_FINAL
  *     8  i64 opened   16  i64 closed   24  i64 ended
  *    32  i64 deadline: when it is abandoned if it is open, and forgotten if it has ended
@@ -23,6 +24,8 @@
  *    72  u64 id of the final job   80  u64 the next part to cancel   88  the name
  * A bundle that is opened from level 8 on has version 2, and remembers the dedup ids of its parts:
  *    88  u64 the charge of those ids   96  u64 duplicates   104  the name
+ * From level 11 on, a gap (seen_time.h) postpones the chore of a deadline. The time of that chore then
+ * precedes the name, as an i64.
  *
  * The number is drawn from the message ids, so it is never used again. A part's message holds the
  * queue and the number (FIELD_PART_OF), and a part whose bundle is gone is an ordinary message.
@@ -90,7 +93,8 @@ struct bundle {
     int64_t opened_ms;
     int64_t closed_ms;
     int64_t ended_ms;
-    int64_t deadline_ms;
+    int64_t deadline_ms;  /* Without the gaps: see bundle_deadline_ms. */
+    int64_t postponed_ms; /* The time to which a gap has moved its chore, or 0. */
     uint64_t pending;
     uint64_t dead;
     uint64_t succeeded;
@@ -132,6 +136,8 @@ bool bundle_is_complete(const struct bundle *b);
  * succeed hold it back. */
 bool bundle_is_stuck(const struct bundle *b);
 uint64_t bundle_count_stuck(struct machine *m, const struct queue *q);
+/* When it is abandoned if it is open, and forgotten if it has ended. */
+int64_t bundle_deadline_ms(const struct machine *m, const struct bundle *b);
 /* When its next chore is due; 0 = it has none, because it waits for its parts. */
 int64_t bundle_due_ms(const struct bundle *b);
 /* What it adds to the charge of its queue. */

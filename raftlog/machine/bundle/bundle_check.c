@@ -170,7 +170,7 @@ bool bundle_check_part(struct machine *m, uint64_t id, const struct slot *slot)
     /* A bundle that is being forgotten has let some of its parts go. */
     if (slot->part == PART_NONE || !part_bundle(m, id, &b) ||
         bundle_counts_lag(m, b.queue) ||
-        (bundle_has_ended(&b) && b.deadline_ms <= m->now_ms)) {
+        (bundle_has_ended(&b) && bundle_deadline_ms(m, &b) <= m->now_ms)) {
         return true;
     }
     return store_get(m->store, TREE_BUNDLE,

@@ -86,7 +86,13 @@ void bundle_chores(struct machine *m, struct queue *q, uint32_t *budget)
             store_fail(m->store, HF_E_CORRUPT);
             return;
         }
-        if (b.state == BUNDLE_OPEN) {
+        const int64_t deadline_ms = bundle_deadline_ms(m, &b);
+
+        if (b.state != BUNDLE_CLOSED && !b.is_cancelling && deadline_ms > m->now_ms &&
+            deadline_ms > due_ms) {
+            b.postponed_ms = deadline_ms;
+            bundle_store(m, &b);
+        } else if (b.state == BUNDLE_OPEN) {
             bundle_end(m, &b, BUNDLE_ABANDONED);
         } else if (b.state == BUNDLE_CLOSED) {
             spend(budget, final_job_cost(&b));

@@ -28,7 +28,7 @@ bool bundle_describe(struct machine *m, const struct bundle *b, struct arena *ar
         .dead = b->dead,
         .removed = b->removed,
         .created_at = b->opened_ms,
-        .expires_at = b->state == BUNDLE_OPEN ? b->deadline_ms : 0,
+        .expires_at = b->state == BUNDLE_OPEN ? bundle_deadline_ms(m, b) : 0,
         .closed_at = b->closed_ms,
         .ended_at = b->ended_ms};
     if (b->final_id != 0) {

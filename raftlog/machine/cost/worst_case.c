@@ -891,10 +891,10 @@ struct cost worst_case_of_fire(uint32_t limit, uint32_t queues)
     return cost;
 }
 
-/* GRACE sets a number. LEVEL also visits every queue, but only in memory. */
+/* GRACE and LEVEL write one small record. LEVEL also visits every queue, but only in memory. */
 struct cost worst_case_of_setting(void)
 {
-    return (struct cost){0};
+    return (struct cost){.writes = 1, .written_bytes = 1 + SEEN_TIME_GAPS * SEEN_TIME_GAP_BYTES};
 }
 
 /* The most work that one unit of a command's allowance pays for: a change of one message and a

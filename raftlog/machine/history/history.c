@@ -60,15 +60,16 @@ static int64_t forget_at(struct machine *m, const struct queue *q, int64_t ended
 {
     const int64_t keep_ms = history_keep_ms(m, q);
     const bool minds_budget = m->level < LEVEL_EXPENDABLE;
+    const struct time_gaps *gaps = MACHINE_GAPS(m, gap_ends_status);
 
     if (minds_budget && budget_is_overdrawn(m, q)) {
         return ended_ms;
     }
     if (keep_ms > HISTORY_SHORT_MS &&
         (exceeds_retained_bytes(q) || (minds_budget && budget_is_nearly_used(m, q)))) {
-        return ended_ms + HISTORY_SHORT_MS;
+        return seen_time_end_of(gaps, ended_ms, HISTORY_SHORT_MS);
     }
-    return ended_ms + keep_ms;
+    return seen_time_end_of(gaps, ended_ms, keep_ms);
 }
 
 static void put_job(struct machine *m, struct queue *q, const struct history_job *job)

@@ -672,7 +672,7 @@ void group_expire(struct machine *m, struct queue *q, uint32_t *budget)
         struct place place;
         struct slot slot;
 
-        if (!purged && place_retention_end(q, position_ms) > m->now_ms) {
+        if (!purged && place_retention_end(m, q, position_ms) > m->now_ms) {
             return;
         }
         if (purged) {

@@ -95,7 +95,7 @@ void requeue_expire(struct machine *m, struct queue *q, uint32_t *budget)
     uint64_t id;
 
     while (*budget > 0 && find_oldest(m, q, &position_ms, &id) &&
-           place_retention_end(q, position_ms) <= m->now_ms) {
+           place_retention_end(m, q, position_ms) <= m->now_ms) {
         uint32_t cost = 1;
         struct place place;
         struct slot slot;

@@ -135,11 +135,13 @@ static void walk_retention(struct walk *w)
     w->kind = WALK_REMOVE;
     w->until.set = true;
     if (q->grouped > 0 && q->config.value[QUEUE_retention] != 0) {
-        w->until.value = w->reads->now_ms - q->config.value[QUEUE_retention];
+        w->until.value = seen_time_latest_start(&w->reads->m->gaps, w->reads->now_ms,
+                                                q->config.value[QUEUE_retention]);
         walk_index(w, TREE_DUE, slice_of(from, 5), 5, UINT64_MAX);
     }
     if (q->acked > 0) {
-        w->until.value = w->reads->now_ms - q->config.value[QUEUE_retain_acked];
+        w->until.value = seen_time_latest_start(&w->reads->m->gaps, w->reads->now_ms,
+                                                q->config.value[QUEUE_retain_acked]);
         walk_index(w, TREE_ACKED, slice_of(from, 4), 4, UINT64_MAX);
     }
 }

@@ -442,8 +442,8 @@ static bool visit(struct walk *w, enum store_tree tree, struct slice key,
         (void)load_key(w, TREE_ACKED_AT, slice_of(acked_at, sizeof acked_at));
     }
     goes = place_is_purged(w->queue, id, &slot) ||
-           place_is_expired_at(w->queue, &slot,
-                               MAX(w->reads->now_ms, w->reads->m->now_ms));
+           place_has_deadline_by(w->reads->m, w->queue, &slot,
+                                 MAX(w->reads->now_ms, w->reads->m->now_ms));
     if (goes || w->kind == WALK_RECEIVE || w->kind >= WALK_REMOVE ||
         (w->kind == WALK_DUE &&
          ((slot.flags & (SLOT_GROUPED | SLOT_TENANT | SLOT_TAGGED)) != 0 ||

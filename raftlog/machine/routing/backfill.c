@@ -94,9 +94,11 @@ static bool may_rest(const struct queue *q, const struct queue *history)
            q->paused == PAUSE_NONE && q->push_version == 0 && !queue_is_frozen(q);
 }
 
-static int64_t absent_from_ms(const struct queue *q, const struct queue *history)
+static int64_t absent_from_ms(const struct machine *m, const struct queue *q,
+                              const struct queue *history)
 {
-    return q->backfill.seen_ms + history->config.value[QUEUE_delay];
+    return seen_time_end_of(MACHINE_GAPS(m, gap_detaches_group), q->backfill.seen_ms,
+                            history->config.value[QUEUE_delay]);
 }
 
 static void move_to_end(const struct machine *m, struct queue *q,
@@ -334,7 +336,7 @@ static void take_step(struct machine *m, struct queue *q, bool saves_space,
     const bool is_detached = group_state_lacks_subscription(q);
     const bool rests = is_detached && may_rest(q, history) &&
                        !group_state_has(q, GROUP_ANY_SIGN) &&
-                       absent_from_ms(q, history) <= m->now_ms;
+                       absent_from_ms(m, q, history) <= m->now_ms;
 
     if (rests) {
         group_state_enter(q, GROUP_RESTING);
@@ -370,7 +372,7 @@ int64_t backfill_due_ms(const struct machine *m, const struct queue *q)
         return INT64_MAX;
     }
     if (!group_state_has_gap(q)) {
-        return may_rest(q, history) ? MAX(absent_from_ms(q, history), b->due_ms)
+        return may_rest(q, history) ? MAX(absent_from_ms(m, q, history), b->due_ms)
                                     : INT64_MAX;
     }
     if (group_state_rests(q) && !may_rest(q, history)) {
@@ -451,7 +453,8 @@ static bool starts_at_first(struct machine *m, const struct queue *q,
 
     return topic_find(m, name_of(history), &topic) &&
            (topic.published == history->acked ||
-            m->now_ms - topic.created_ms < history->config.value[QUEUE_retention] ||
+            seen_time_end_of(&m->gaps, topic.created_ms,
+                             history->config.value[QUEUE_retention]) > m->now_ms ||
             !has_other_group(m, q, &searched));
 }
 

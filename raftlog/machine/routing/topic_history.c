@@ -97,7 +97,8 @@ static void add_claim(const struct machine *m, struct queue *history,
                       const struct queue *q)
 {
     struct queue_backfill *claims = &history->backfill;
-    const int64_t end_ms = q->backfill.seen_ms + history->config.value[QUEUE_retention];
+    const int64_t end_ms = seen_time_end_of(MACHINE_GAPS(m, gap_ends_claim), q->backfill.seen_ms,
+                                            history->config.value[QUEUE_retention]);
 
     if (q->backfill.history == history->number &&
         (group_state_lacks_subscription(q) || group_state_has(q, GROUP_CLAIMS)) &&

@@ -144,7 +144,9 @@ static void count(const struct walk *w, uint64_t id, const struct slot *slot,
 {
     (void)id;
     w->outlook->messages++;
-    if (place_is_expired_at(w->q, slot, w->now_ms)) {
+    /* The time since the last stamp will be a gap, which ends only a ttl. */
+    if (place_is_expired(w->m, w->q, slot) ||
+        (slot->expires_ms != 0 && slot->expires_ms <= w->now_ms)) {
         w->outlook->expired++;
     } else {
         w->outlook->due +=

@@ -2,8 +2,13 @@
  *
  * cluster_time.h has the rules. The leader changes the offset of dates at once, because a date
  * that is set with a wrong offset stays wrong, and because that change can be undone. It steps
- * cluster time only after a wait. Every node logs a gap that lasts, with its cause. */
+ * cluster time only after a wait. Every node logs a difference that lasts, with its cause.
+ *
+ * Cluster time can jump only at such a step and at the start of a term. The first entry after
+ * either says how much of the time since the last stamp is a gap (raftlog/machine/seen_time.h). */
 #include "raftlog/node/node.h"
+
+#include "proto/planted.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -24,6 +29,11 @@ static int64_t applied_offset_ms(const struct raftlog *r)
 int64_t raftlog_date_offset_ms(const struct raftlog *r)
 {
     return r->serving ? r->time.offset_ms : applied_offset_ms(r);
+}
+
+int64_t raftlog_time_lag_ms(const struct raftlog *r)
+{
+    return cluster_time_lag_ms(&r->time);
 }
 
 /* The gap to the clocks of the majority that the applied offset leaves, if it is large. */
@@ -58,23 +68,85 @@ void clock_watch_adjust_offset(struct raftlog *r, int64_t now)
     }
 }
 
-static void on_offset_logged(void *ctx, int status, const struct op_reply *reply)
+static void on_time_logged(void *ctx, int status, const struct op_reply *reply)
 {
     (void)ctx;
     (void)status; /* After a failure, the next tick still finds the difference. */
     (void)reply;
 }
 
-/* Every entry carries the offset, so only an idle leader must add one. */
-static void log_offset(struct raftlog *r)
+static bool counts_gaps(const struct raftlog *r)
+{
+    return machine_level(r->machine) >= LEVEL_SEEN_TIME;
+}
+
+static int64_t since_last_stamp_ms(const struct raftlog *r)
+{
+    return raftlog_now_ms(r) - machine_cluster_ms(r->machine);
+}
+
+/* Every entry carries the time and the offset, so only an idle leader must add one. */
+static void log_time(struct raftlog *r)
 {
     static const uint8_t no_fields = 0x80;
     const struct command noop = {.type = OP_NOOP, .body = slice_of(&no_fields, 1)};
 
-    if (r->time.offset_ms != applied_offset_ms(r) && r->propose.in_flight == 0 &&
-        r->propose.waiting == NULL) {
-        (void)raftlog_propose(r, &noop, on_offset_logged, NULL);
+    if (r->may_owe_gap || r->propose.in_flight != 0 || r->propose.waiting != NULL) {
+        return;
     }
+    if (r->time.offset_ms != applied_offset_ms(r) ||
+        (counts_gaps(r) && since_last_stamp_ms(r) >= SEEN_TIME_IDLE_MS &&
+         !PLANTED(idle_time_uncounted))) {
+        (void)raftlog_propose(r, &noop, on_time_logged, NULL);
+    }
+}
+
+void clock_watch_note_stamp(struct raftlog *r, int64_t stamp_ms)
+{
+    if (stamp_ms != r->last_stamp_ms) {
+        r->last_stamp_ms = stamp_ms;
+        r->last_stamp_mono_ms = node_mono(r);
+    }
+}
+
+/* Only the node's own monotonic clock counts as a witness. The time that it has heard from others
+ * may include a jump that was never committed. */
+static int64_t gap_before_term_ms(const struct raftlog *r, int64_t now)
+{
+    const int64_t applied_ms = machine_cluster_ms(r->machine);
+    const int64_t seen_ms = r->last_stamp_ms == applied_ms ? now - r->last_stamp_mono_ms : 0;
+    const int64_t gap_ms = since_last_stamp_ms(r) - seen_ms;
+
+    /* A smaller difference is the entry's way to this node, so a change of leader delays nothing. */
+    return applied_ms > 0 && gap_ms > CLUSTER_TIME_NEAR_MS ? gap_ms : 0;
+}
+
+static void on_gap_logged(void *ctx, int status, const struct op_reply *reply)
+{
+    struct raftlog *r = ctx;
+
+    (void)reply;
+    r->is_logging_gap = false;
+    r->may_owe_gap = r->may_owe_gap && status != HF_OK;
+}
+
+bool clock_watch_gap_comes_first(struct raftlog *r, int64_t now)
+{
+    uint8_t body[16];
+    const struct command command = {.type = COMMAND_GRACE, .body = slice_of(body, sizeof body)};
+
+    if (!r->may_owe_gap || r->is_logging_gap) {
+        return r->may_owe_gap;
+    }
+    const int64_t gap_ms = gap_before_term_ms(r, now);
+
+    r->may_owe_gap = gap_ms > 0 && counts_gaps(r) && !PLANTED(outage_is_no_gap);
+    if (r->may_owe_gap) {
+        command_pack_grace_with_gap(0, gap_ms, body);
+        /* If this fails, the next turn of the loop tries again. */
+        r->is_logging_gap = propose_add_first(&r->propose, &command, on_gap_logged, r) == HF_OK;
+    }
+    return r->may_owe_gap;
 }
 
 void clock_watch_tick(struct raftlog *r, int64_t now)
@@ -90,7 +162,7 @@ void clock_watch_tick(struct raftlog *r, int64_t now)
     r->own_clock_ms = clock_ms;
     if (r->serving) {
         clock_watch_adjust_offset(r, now);
-        log_offset(r);
+        log_time(r);
     }
 }
 
@@ -109,18 +181,21 @@ static void step_forward(struct raftlog *r, int64_t now)
 {
     int64_t by_ms = r->serving ? cluster_time_owes(&r->time, node_wall(r), now) : 0;
     struct command command = {.type = COMMAND_GRACE};
-    uint8_t body[8];
+    uint8_t body[16];
 
-    if (by_ms == 0) {
+    /* The command's form depends on the level at which it is applied. */
+    if (by_ms == 0 || r->level_raising || r->may_owe_gap) {
         return;
     }
     propose_flush(&r->propose);
-    if (r->propose.waiting != NULL) {
+    if (r->propose.waiting != NULL || r->propose.in_flight == LIMIT_ENTRIES_IN_FLIGHT) {
         return; /* tried again in a second */
     }
-    command_pack_grace(raftlog_now_ms(r) + by_ms + LIMIT_STEP_GRACE_MS, body);
-    command.body = slice_of(body, sizeof body);
-    if (raftlog_propose(r, &command, on_step_grace, r) != HF_OK) {
+    command_pack_grace_with_gap(raftlog_now_ms(r) + by_ms + LIMIT_STEP_GRACE_MS, by_ms, body);
+    command.body = slice_of(body, counts_gaps(r) && !PLANTED(step_is_no_gap) ? 16 : 8);
+    /* raftlog_propose may delay a command, and let others be stamped before it. */
+    if (node_check_propose(r) != HF_OK ||
+        propose_add(&r->propose, &command, on_step_grace, r) != HF_OK) {
         return;
     }
     cluster_time_step(&r->time, by_ms);

@@ -189,17 +189,22 @@ int64_t cluster_time_adjust_offset(struct cluster_time *t, int64_t wall_ms,
     return t->offset_ms - before_ms;
 }
 
+int64_t cluster_time_lag_ms(const struct cluster_time *t)
+{
+    const int64_t behind_ms = t->leads && t->clocks.agreed
+                                  ? t->clocks.low_ms + t->mono_ms + t->offset_ms - t->floor_ms
+                                  : 0;
+
+    return behind_ms > CLUSTER_TIME_GAP_MS ? behind_ms : 0;
+}
+
 int64_t cluster_time_owes(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms)
 {
     int64_t behind_ms;
 
-    if (!t->leads || !t->clocks.agreed) {
-        t->behind_since_ms = 0;
-        return 0;
-    }
-    behind_ms = t->clocks.low_ms + mono_ms + t->offset_ms -
-                cluster_time_now(t, wall_ms, mono_ms);
-    if (behind_ms <= CLUSTER_TIME_GAP_MS) {
+    (void)cluster_time_now(t, wall_ms, mono_ms);
+    behind_ms = cluster_time_lag_ms(t);
+    if (behind_ms == 0) {
         t->behind_since_ms = 0;
         return 0;
     }

@@ -84,6 +84,8 @@ int64_t cluster_time_far_ahead(struct cluster_time *t, int64_t offset_ms,
  * far as that is possible, and returns the change. */
 int64_t cluster_time_adjust_offset(struct cluster_time *t, int64_t wall_ms,
                                    int64_t mono_ms);
+/* By how much a leader's time would step forward if the clocks stayed as they are. Usually 0. */
+int64_t cluster_time_lag_ms(const struct cluster_time *t);
 /* A leader calls this each second. It returns by how much to step forward now, which is usually
  * 0. */
 int64_t cluster_time_owes(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms);

@@ -229,6 +229,12 @@ int64_t raftlog_date_offset_ms(const struct raftlog *r)
     return fake.date_offset_ms;
 }
 
+int64_t raftlog_time_lag_ms(const struct raftlog *r)
+{
+    (void)r;
+    return 0;
+}
+
 int64_t raftlog_now_ms(const struct raftlog *r)
 {
     (void)r;

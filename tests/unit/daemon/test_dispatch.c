@@ -1332,7 +1332,8 @@ static void new_leader_grants_grace_for_the_outage(void **state)
             assert_int_equal(fake.commands[0].type, COMMAND_GRACE);
             assert_int_equal(
                 command_unpack_grace(
-                    slice_of(fake.commands[0].body, fake.commands[0].body_len), &until),
+                    slice_of(fake.commands[0].body, fake.commands[0].body_len), &until,
+                    &(int64_t){0}),
                 HF_OK);
             assert_int_equal(until - fake.now_ms, cases[i].grace_ms);
         }

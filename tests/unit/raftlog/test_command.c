@@ -232,9 +232,9 @@ static void fire_and_grace_round_trip(void **state)
     }
 
     command_pack_grace(-5, bytes);
-    assert_int_equal(command_unpack_grace(slice_of(bytes, 8), &until), HF_OK);
+    assert_int_equal(command_unpack_grace(slice_of(bytes, 8), &until, &(int64_t){0}), HF_OK);
     assert_int_equal(until, -5);
-    assert_int_equal(command_unpack_grace(slice_of(bytes, 7), &until), HF_E_CORRUPT);
+    assert_int_equal(command_unpack_grace(slice_of(bytes, 7), &until, &(int64_t){0}), HF_E_CORRUPT);
 }
 
 /* As logs of before hold it. */
