@@ -21,6 +21,7 @@
 #define KEPT_MIN_MS 60000   /* the shortest retention */
 #define ANSWER_MS   3000    /* what is received again is received by then */
 #define STALL_MS    3000
+#define DOWN_MS     20000
 #define QUEUE       "clocks"
 
 static struct scene {
@@ -428,7 +429,7 @@ static void all_down(void)
     for (int i = 1; i <= scene.cluster->count; i++) {
         host_kill((unsigned)i, false);
     }
-    probe_pause(20000);
+    probe_pause(DOWN_MS);
     for (int i = 1; i <= scene.cluster->count; i++) {
         host_start((unsigned)i);
     }
@@ -459,8 +460,6 @@ static void all_set_back(void)
     const int64_t delay_ms = 50000;
 
     all_ahead();
-    caller_done(&scene.caller); /* Its session has expired in that step. */
-    begin_caller(&scene.caller, "dates");
     for (size_t i = 0; i < sizeof events / sizeof events[0]; i++) {
         const int64_t asked_ms = clockwork_now();
         const struct op_send_entry date = {
@@ -480,6 +479,33 @@ static void all_set_back(void)
     }
 }
 
+/* ---- nights ---- */
+
+/* An idle cluster sleeps through one night and is down for another. The days between still count. */
+static void days_and_nights(void)
+{
+    const int day_ms = 130000;
+    const int64_t retention_ms = 3 * day_ms;
+    int64_t sent_ms;
+    int64_t down_ms;
+    int64_t lasted_ms;
+
+    CHECK(queue_create(&scene.caller, "days",
+                       "retention=390000 on_expire=dead_letter dead_letter=" QUEUE) == HF_OK);
+    sent_ms = clockwork_now();
+    CHECK(queue_text(&scene.caller, "days", "old").status == HF_OK);
+    probe_pause(day_ms);
+    host_skip_time(12 * HOUR_MS);
+    probe_pause(day_ms);
+    down_ms = clockwork_now();
+    all_down();
+    down_ms = clockwork_now() - down_ms;
+    lasted_ms = next(&scene.caller, QUEUE, NO_LEASE).got_ms - sent_ms;
+    expect(lasted_ms >= retention_ms + DOWN_MS, "a night counted towards a retention", lasted_ms);
+    expect(lasted_ms <= retention_ms + down_ms + 60000 + scene.late_ms,
+           "idle time did not count towards a retention", lasted_ms);
+}
+
 void clocks_conduct(struct cluster *c, struct verdict *v, int64_t late_ms,
                     uint64_t seed)
 {
@@ -493,5 +519,6 @@ void clocks_conduct(struct cluster *c, struct verdict *v, int64_t late_ms,
     all_stall(stall_processes);
     all_put_right();
     all_set_back();
+    days_and_nights();
     caller_done(&scene.caller);
 }

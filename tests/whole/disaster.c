@@ -172,6 +172,7 @@ static void judge_round(void)
         truth_settled();
     }
     ledger_send_each_kind();
+    ledger_check_deliveries();
     ledger_check_date(DATE_TOLERANCE_MS);
     ledger_check_messages();
     exact_compare(scene.nodes, "after the faults");

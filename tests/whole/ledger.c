@@ -2,6 +2,7 @@
 #include "tests/whole/ledger.h"
 #include "tests/whole/clockwork.h"
 #include "tests/whole/host.h"
+#include "tests/whole/keepsakes.h"
 #include "tests/whole/operator.h"
 #include "tests/whole/truth.h"
 
@@ -16,6 +17,7 @@
 /* Clocks that are this near to the date are followed slowly, or at once by a new leader. */
 #define NEAR_MS 2500
 #define DATE_MS 3000
+#define TTL_MS  (30 * MINUTE_MS)
 
 enum kind { FOREVER, RETENTION, TTL, DELAY, DEDUP, KINDS };
 
@@ -25,8 +27,8 @@ static const struct {
     int64_t lasts_ms;
 } kinds[KINDS] = {
     [FOREVER] = {"forever", "", INT64_MAX},
-    [RETENTION] = {"retention", "retention=345600000", 4 * DAY_MS},
-    [TTL] = {"ttl", "", 2 * HOUR_MS},
+    [RETENTION] = {"retention", "retention=1800000", 30 * MINUTE_MS},
+    [TTL] = {"ttl", "", TTL_MS},
     [DELAY] = {"delay", "", 30 * DAY_MS},
     [DEDUP] = {"dedup", "dedup_window=86400000", DAY_MS},
 };
@@ -35,7 +37,8 @@ struct entry {
     unsigned period; /* See truth_period. */
     bool is_confirmed;
     bool is_seen;
-    int64_t begun_ms; /* The real time from which its duration counts. */
+    int64_t asked_ms; /* On the clockwork. */
+    int64_t begun_ms; /* The real time of its send, or its stamp if that is earlier. */
 };
 
 static struct {
@@ -47,12 +50,8 @@ static struct {
     uint64_t confirmed;
     struct message_id old_ids[LEDGER_OLD_MESSAGES];
     int pause_ms;
-    int64_t measured_ms; /* When the last send began before which no time was hidden. */
     unsigned restores;
-    struct {
-        unsigned count; /* The sends below this number had ended when it began. */
-        int64_t measured_ms;
-    } backup;
+    unsigned backup_count; /* The sends below this number had ended when the backup began. */
     unsigned oldest_open; /* The background send that is under way, or SENDS_MAX. */
 } ledger;
 
@@ -78,6 +77,12 @@ static struct sent send_message(struct caller *caller, unsigned number)
     return queue_send(caller, kinds[kind].queue, body, strlen(body), &fields);
 }
 
+/* An id begins with 48 bits of the cluster time of its send. */
+static int64_t stamp_of(struct message_id id)
+{
+    return (int64_t)(id.high >> 16);
+}
+
 static void judge_stamp(int64_t stamp_ms, int64_t asked_ms)
 {
     const int64_t ahead_ms = stamp_ms - host_real_ms();
@@ -90,7 +95,7 @@ static void judge_stamp(int64_t stamp_ms, int64_t asked_ms)
                   "cluster time is %" PRId64
                   " ms ahead of the real time, so durations end early",
                   ahead_ms);
-    } else if (asked_ms - stamp_ms > NEAR_MS && !truth_time_was_hidden()) {
+    } else if (asked_ms - stamp_ms > truth_behind_ms() + NEAR_MS) {
         violation(ledger.verdict, "cluster time is %" PRId64 " ms behind the real time",
                   asked_ms - stamp_ms);
     }
@@ -105,21 +110,18 @@ static void send_next(struct caller *caller)
 
     CHECK(number < SENDS_MAX);
     ledger.entries[number].period = truth_period();
+    ledger.entries[number].asked_ms = clockwork_now();
     sent = send_message(caller, number);
     if (sent.status != HF_OK || restores != ledger.restores) {
         return;
     }
-    if (!truth_time_was_hidden()) {
-        ledger.measured_ms = MAX(ledger.measured_ms, asked_ms);
-    }
     ledger.entries[number].is_confirmed = true;
-    ledger.entries[number].begun_ms = MIN(ledger.measured_ms, asked_ms);
+    ledger.entries[number].begun_ms = MIN(stamp_of(sent.id), asked_ms);
     ledger.confirmed++;
     if (number < LEDGER_OLD_MESSAGES) {
         ledger.old_ids[number] = sent.id;
     }
-    /* An id begins with 48 bits of the cluster time of its send. */
-    judge_stamp((int64_t)(sent.id.high >> 16), asked_ms);
+    judge_stamp(stamp_of(sent.id), asked_ms);
 }
 
 static void send_in_background(void *ctx)
@@ -153,7 +155,10 @@ void ledger_start(struct cluster *c, struct verdict *v)
         send_next(&ledger.caller);
     }
     CHECK(ledger.confirmed == LEDGER_OLD_MESSAGES);
+    CHECK(queue_create(&ledger.caller, "consumed", "") == HF_OK);
+    keepsakes_store(&ledger.caller);
     ledger_send_each_kind();
+    ledger_check_deliveries();
     (void)task_start(send_in_background, NULL);
 }
 
@@ -209,13 +214,11 @@ uint64_t ledger_confirmed(void)
 bool ledger_take_backup(void)
 {
     const unsigned count = MIN(ledger.count, ledger.oldest_open);
-    const int64_t measured_ms = ledger.measured_ms;
 
     if (host_leader() == 0 || !operator_take_backup(host_leader())) {
         return false;
     }
-    ledger.backup.count = count;
-    ledger.backup.measured_ms = measured_ms;
+    ledger.backup_count = count;
     return true;
 }
 
@@ -224,8 +227,7 @@ void ledger_restore(void)
     operator_restore();
     truth_note_restore();
     ledger.restores++;
-    ledger.measured_ms = ledger.backup.measured_ms;
-    for (unsigned number = ledger.backup.count; number < ledger.count; number++) {
+    for (unsigned number = ledger.backup_count; number < ledger.count; number++) {
         ledger.entries[number].is_confirmed = false;
     }
 }
@@ -235,9 +237,13 @@ void ledger_restore(void)
 static bool may_have_ended(unsigned number)
 {
     const struct entry *entry = &ledger.entries[number];
+    const enum kind kind = kind_of(number);
 
+    if (kind != DELAY && kind != DEDUP) {
+        return truth_has_run_for(entry->asked_ms, kinds[kind].lasts_ms);
+    }
     return host_real_ms() - entry->begun_ms + truth_ahead_ms(entry->period) + NEAR_MS >=
-           kinds[kind_of(number)].lasts_ms;
+           kinds[kind].lasts_ms;
 }
 
 static void note_message(const struct op_message *message)
@@ -248,7 +254,7 @@ static void note_message(const struct op_message *message)
     ledger.entries[strtoul(body, NULL, 10) % SENDS_MAX].is_seen = true;
 }
 
-static void list_messages(enum kind kind)
+static void list_messages(enum kind kind, enum message_state state)
 {
     struct op_request request = {.op = OP_PEEK};
     uint8_t cursor[256];
@@ -256,7 +262,7 @@ static void list_messages(enum kind kind)
     const struct op_receive_reply *page = &a.reply.receive;
 
     request.peek.queue = slice_text(kinds[kind].queue);
-    request.peek.state = kind == DELAY ? MESSAGE_SCHEDULED : MESSAGE_READY;
+    request.peek.state = state;
     request.peek.limit = 100;
     do {
         const int status = caller_call(&ledger.caller, &request, true, &a);
@@ -297,8 +303,10 @@ void ledger_check_messages(void)
         ledger.entries[number].is_seen = false;
     }
     for (int kind = 0; kind < KINDS; kind++) {
-        list_messages((enum kind)kind);
+        list_messages((enum kind)kind, kind == DELAY ? MESSAGE_SCHEDULED : MESSAGE_READY);
     }
+    list_messages(TTL, MESSAGE_PARKED);
+    keepsakes_check(&ledger.caller, ledger.verdict);
     for (unsigned number = 0; number < count; number++) {
         if (ledger.entries[number].is_confirmed && !is_kept(number)) {
             violation(
@@ -309,6 +317,35 @@ void ledger_check_messages(void)
                 host_real_ms() - ledger.entries[number].begun_ms);
             return;
         }
+    }
+}
+
+/* The body of a message is the real time of its send. */
+static void judge_delivery(const struct taken *taken, int64_t earlier_stamp_ms)
+{
+    /* Wrong clocks can hide time from every node, so then only cluster time is a measure. */
+    const int64_t age_ms = truth_a_clock_was_wrong()
+                               ? earlier_stamp_ms - stamp_of(taken->id)
+                               : host_real_ms() - strtoll(taken->body, NULL, 10) - NEAR_MS;
+
+    if (age_ms >= TTL_MS) {
+        violation(ledger.verdict, "a message is delivered %" PRId64 " ms after its ttl",
+                  (int64_t)(age_ms - TTL_MS));
+    }
+}
+
+void ledger_check_deliveries(void)
+{
+    const struct op_send_entry fields = {.ttl = {true, TTL_MS}};
+    char body[24];
+
+    (void)snprintf(body, sizeof body, "%" PRId64, host_real_ms());
+    const struct sent sent = queue_send(&ledger.caller, "consumed", body, strlen(body), &fields);
+    const struct taken oldest = queue_take(&ledger.caller, "consumed", 0, NO_LEASE);
+
+    if (oldest.any) {
+        judge_delivery(&oldest, stamp_of(sent.id));
+        (void)queue_settle(&ledger.caller, "consumed", SETTLE_RELEASE, oldest.receipt, NO_DELAY);
     }
 }
 

@@ -2,13 +2,12 @@
  * (truth.h) whether the cluster has kept it.
  *
  * Its messages have no limit, a retention, a ttl, a delay or a dedup id, and nobody consumes them.
- * It knows them by their bodies, because a leader with a damaged index may give a wrong id. Two
- * rules cover all durations, also those that it does not use:
+ * It knows them by their bodies, because a leader with a damaged index may give a wrong id.
  *
- *  - Cluster time is never ahead of the real time, unless most clocks were.
- *  - It is never behind, unless real time was hidden from the nodes. A duration that begins while
- *    it is behind is shortened when it catches up, so such a duration is judged as if it had begun
- *    with the last send before the hidden time. */
+ *  - No message, and nothing of keepsakes.h, is deleted before nodes have run for its period.
+ *  - No message is delivered after its ttl.
+ *  - Delays and dedup ids follow cluster time. That is never ahead of the real time by more than most
+ *    clocks were, or behind by more than truth_behind_ms. */
 #ifndef HF_TESTS_WHOLE_LEDGER_H
 #define HF_TESTS_WHOLE_LEDGER_H
 
@@ -37,6 +36,8 @@ void ledger_restore(void);
 /* On a cluster that is whole: every confirmed message is there and no delay is over, unless its
  * time has really passed. */
 void ledger_check_messages(void);
+/* Send a message with a ttl, and judge the oldest such message that can be received. */
+void ledger_check_deliveries(void);
 /* On a cluster whose clocks have been right for a minute: a new date is on time. */
 void ledger_check_date(int64_t tolerance_ms);
 

@@ -12,6 +12,7 @@
 #define OUTAGE_MS         HOUR_MS
 #define WHOLE_MS          30000
 #define DATE_TOLERANCE_MS 200
+#define NOTICE_MS         100 /* The leader has heard of a sleep by then. */
 
 enum step { SET_BACK, CORRECT, SLEEP, STOP, START, CHANGE_LEADER, RESTORE, STEPS };
 
@@ -210,6 +211,8 @@ void sequence_conduct(const struct run_options *o, struct cluster *c, struct ver
         }
         probe_pause((int)chance_below(&chance, 2000));
         ledger_send_each_kind();
+        probe_pause(NOTICE_MS);
+        ledger_check_deliveries();
     }
     if (scene.situation.is_wrong) {
         happen(CORRECT);

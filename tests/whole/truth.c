@@ -21,8 +21,10 @@ static struct {
     unsigned period;
     int64_t ahead_ms[PERIODS_MAX]; /* Since the start of each period. */
     bool one_clock_decides;
-    bool time_was_hidden;
-    bool has_stopped[HOSTS_MAX + 1]; /* Since there last was a leader. */
+    bool a_clock_was_wrong;
+    /* Since the cluster last settled. */
+    int64_t slept_ms;
+    int64_t slowest_clock_ms; /* Of those from which a new leader may have begun. */
 } truth;
 
 static unsigned wrong_clocks(void)
@@ -33,22 +35,6 @@ static unsigned wrong_clocks(void)
         count += truth.error_ms[host] != 0;
     }
     return count;
-}
-
-/* Once every node has stopped, cluster time resumes from the earliest clock of the first majority.
- * The stops need not overlap: the last node that knows the time may stop before another hears it. */
-static void look_at_restart(void)
-{
-    bool all_have_stopped = true;
-    bool one_is_behind = false;
-
-    for (unsigned host = 1; host <= truth.nodes; host++) {
-        truth.has_stopped[host] =
-            host_leader() == 0 && (truth.has_stopped[host] || host_log(host) == NULL);
-        all_have_stopped &= truth.has_stopped[host];
-        one_is_behind |= host_log(host) != NULL && truth.error_ms[host] < 0;
-    }
-    truth.time_was_hidden |= all_have_stopped && one_is_behind;
 }
 
 static void look(void)
@@ -62,8 +48,9 @@ static void look(void)
         truth.ahead_ms[period] =
             MAX(truth.ahead_ms[period], errors_ms[truth.nodes - deciding]);
     }
-    truth.time_was_hidden |= wrong_clocks() >= MIN(deciding, 2) && host_leader() == 0;
-    look_at_restart();
+    for (unsigned host = 1; host <= truth.nodes && host_leader() == 0; host++) {
+        truth.slowest_clock_ms = MIN(truth.slowest_clock_ms, truth.error_ms[host]);
+    }
 }
 
 static void on_look(void *ctx)
@@ -81,6 +68,7 @@ void truth_init(unsigned nodes)
 void truth_set_clock(unsigned host, int64_t error_ms)
 {
     truth.error_ms[host] = error_ms;
+    truth.a_clock_was_wrong |= error_ms != 0;
     truth.recent_error_ms[host - 1] = MAX(truth.recent_error_ms[host - 1], error_ms);
     host_skew(host, error_ms, 0);
     look();
@@ -99,13 +87,13 @@ bool truth_clocks_are_right(void)
 void truth_sleep_all(int64_t ms)
 {
     host_skip_time(ms);
-    truth.time_was_hidden = true;
+    truth.slept_ms += ms;
 }
 
 void truth_sleep(unsigned host, int64_t ms)
 {
     host_sleep(host, ms);
-    truth.time_was_hidden = true;
+    truth.slept_ms += ms;
 }
 
 void truth_outage(int64_t ms)
@@ -130,9 +118,19 @@ int64_t truth_ahead_ms(unsigned since_period)
     return truth.ahead_ms[since_period];
 }
 
-bool truth_time_was_hidden(void)
+int64_t truth_behind_ms(void)
 {
-    return truth.time_was_hidden;
+    return truth.slept_ms - truth.slowest_clock_ms;
+}
+
+bool truth_a_clock_was_wrong(void)
+{
+    return truth.a_clock_was_wrong;
+}
+
+bool truth_has_run_for(int64_t since_ms, int64_t period_ms)
+{
+    return clockwork_now() - since_ms >= period_ms - period_ms / 1000;
 }
 
 void truth_settled(void)
@@ -140,5 +138,6 @@ void truth_settled(void)
     truth.period++;
     CHECK(truth.period < PERIODS_MAX);
     memset(truth.recent_error_ms, 0, sizeof truth.recent_error_ms);
-    truth.one_clock_decides = truth.time_was_hidden = false;
+    truth.one_clock_decides = false;
+    truth.slept_ms = truth.slowest_clock_ms = 0;
 }

@@ -27,13 +27,14 @@ void truth_note_restore(void);
 
 /* The first period has the number 0, and truth_settled begins the next. */
 unsigned truth_period(void);
-/* The most by which a majority of the clocks has been ahead since then. Cluster time may follow them,
- * and everything that waits then ages by that much: see "Known limits". */
+/* The most by which a majority of the clocks has been ahead since then. Delays and dedup ids follow them. */
 int64_t truth_ahead_ms(unsigned since_period);
-/* Whether real time may have passed that no node could measure: the machines slept, there was
- * no leader while several clocks, or the only one, were wrong, or all nodes started again while a
- * clock was behind. Cluster time may then be behind, and catch up later. */
-bool truth_time_was_hidden(void);
+/* The most by which the nodes' own clocks can have left cluster time behind, in this period. */
+int64_t truth_behind_ms(void);
+bool truth_a_clock_was_wrong(void);
+/* Whether data may be deleted for a period that began at this time of the clockwork. That time leaves
+ * out what was skipped in sleeps and outages, and no clock matters. Cluster time may run 0.1% fast. */
+bool truth_has_run_for(int64_t since_ms, int64_t period_ms);
 /* The clocks have been right, and the cluster whole, for a minute. */
 void truth_settled(void);
 
