@@ -115,12 +115,19 @@ func isOutage(err error) bool {
 	return false
 }
 
-// describeError ends a text of several lines with its first, because the cluster names an error without a stack trace
-// after its last line. That might be the end of an HTML page.
+// describeError ends a text of several lines with a summary, because the cluster names an error without a stack trace
+// after its last line. That alone might be the end of an HTML page, and the first alone might be shared by several
+// joined errors. So the summary has the first line, and the last that is not indented.
 func describeError(err error) string {
 	text := strings.TrimSpace(err.Error())
-	if first, _, isLong := strings.Cut(text, "\n"); isLong {
-		text += "\n" + strings.TrimSpace(first)
+	if first, rest, isLong := strings.Cut(text, "\n"); isLong {
+		last := ""
+		for _, line := range strings.Split(rest, "\n") {
+			if line != "" && line[0] > ' ' {
+				last = fmt.Sprintf(" ... %.200s", strings.TrimSpace(line))
+			}
+		}
+		text += "\n" + strings.TrimSpace(first) + last
 	}
 	return fmt.Sprintf("%s (%T)", text, err)
 }

@@ -36,6 +36,7 @@ public final class Failing {
             case "wrapped503" -> sync("503", number);
             case "future" -> CompletableFuture.runAsync(() -> sync("429", number)).join();
             case "column" -> execute("SELECT plan FROM orders WHERE id = " + number);
+            case "otherStatement" -> execute("DELETE FROM orders WHERE plan = " + number);
             case "null" -> execute("INSERT INTO orders VALUES (" + number + ", NULL)");
             default -> new ObjectMapper().readValue("[\"x" + number + "\"]", int[].class);
         }

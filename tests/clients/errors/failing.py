@@ -3,6 +3,7 @@
 import asyncio
 import os
 import sys
+import traceback
 
 import httpx
 import pydantic
@@ -41,6 +42,7 @@ WAYS = {
     "404": lambda number: get(404, number),
     "503": lambda number: get(503, number),
     "column": lambda number: execute(f"SELECT plan FROM orders WHERE id = {number}"),
+    "statement": lambda number: execute(f"DELETE FROM orders WHERE plan = {number}"),
     "duplicate": lambda number: execute(f"INSERT INTO orders VALUES ({number}, 1), ({number}, 2)"),
     "null": lambda number: execute(f"INSERT INTO orders VALUES ({number}, NULL)"),
     "long": lambda number: execute(f"SELECT {'amount, ' * 500} id FROM items WHERE id = {number}"),
@@ -50,6 +52,19 @@ WAYS = {
     "wrapped503": lambda number: sync(503, number),
     "group": lambda number: asyncio.run(in_task_group(number)),
 }
+
+
+def log_and_exit(number, complaint):
+    """A command logs an exception, goes on, and fails for another reason."""
+    try:
+        get(404, number)
+    except httpx.HTTPError:
+        traceback.print_exc()
+    sys.exit(complaint)
+
+
+WAYS["mail"] = lambda number: log_and_exit(number, "the mail server is down")
+WAYS["card"] = lambda number: log_and_exit(number, "the card was declined")
 
 
 def fail(text):

@@ -1,4 +1,8 @@
-"""The real errors of popular libraries form one group each, which is named after the exception."""
+"""The real errors of popular libraries form one group each, which is named after the exception.
+
+In each language, some errors differ only in a later line, which release 0.8.0 grouped by, and others only in the first
+line or the cause, which 0.9.0 grouped by. Deleting one group must leave all others.
+"""
 
 import http.server
 import os
@@ -21,12 +25,18 @@ PYDANTIC = r"pydantic_core\S+ValidationError: \S+ validation error for Invoice .
 # A command's traceback loses its middle, so these are all that `holdfast worker` can tell apart.
 PLAIN_PYTHON = {
     **{str(status): HTTPX % status for status in (401, 404, 503)},
-    "column": SQLALCHEMY + "no such column: plan ... ",
+    "column": SQLALCHEMY + r"no such column: plan ... \[SQL: SELECT ",
+    "statement": SQLALCHEMY + r"no such column: plan ... \[SQL: DELETE ",
     "duplicate": SQLALCHEMY + "UNIQUE constraint failed: orders.id ... ",
     "null": SQLALCHEMY + "NOT NULL constraint failed: orders.amount ... ",
     "pydantic": PYDANTIC + "amount$",
     "missing": PYDANTIC + "email$",
     "group": HTTPX % 429,
+}
+COMMAND = PLAIN_PYTHON | {
+    "404": HTTPX % 404 + "(?!.* ... the )",
+    "mail": HTTPX % 404 + ".* ... the mail server is down$",
+    "card": HTTPX % 404 + ".* ... the card was declined$",
 }
 PYTHON = PLAIN_PYTHON | {
     "long": SQLALCHEMY + "no such table: items( ... |$)",
@@ -44,20 +54,24 @@ JAVASCRIPT = {
     "zod": 'ZodError: .*"amount"',
     "missing": 'ZodError: .*"email"',
     "assertion": r"AssertionError: Expected values to be strictly equal: \* !== \*$",
+    "unpaid": "AssertionError: Expected values to be strictly deep-equal:.*paid",
+    "unsent": "AssertionError: Expected values to be strictly deep-equal:.*sent",
     "aggregate": "AggregateError: All promises were rejected; caused by " + AXIOS % 401,
 }
 JAVA_HTTP = "java.io.UncheckedIOException: sync failed; caused by java.io.IOException: Server .* code: %d "
 JAVA = {
     **{f"wrapped{status}": JAVA_HTTP % status for status in (401, 503)},
     "future": "java.util.concurrent.CompletionException: " + JAVA_HTTP % 429,
-    "column": 'org.h2.jdbc.JdbcSQLSyntaxErrorException: Column "PLAN" not found',
+    "column": 'org.h2.jdbc.JdbcSQLSyntaxErrorException: Column "PLAN" not found.* SELECT plan',
+    "otherStatement": 'org.h2.jdbc.JdbcSQLSyntaxErrorException: Column "PLAN" not found.* DELETE FROM',
     "null": r"org.h2.jdbc.JdbcSQLIntegrity\w+: NULL not allowed",
     "jackson": r"com.fasterxml.jackson.databind.exc.InvalidFormatException: Cannot deserialize",
 }
 GO = {
     **{str(status): rf"sync failed: order \*: status {status}: " for status in (404, 503)},
     "yaml": "yaml: unmarshal errors:",
-    "joined": r"open /missing/\*: no such file",
+    "joined": r"open /missing/\*: no such file.*rollback failed",
+    "unlocked": r"open /missing/\*: no such file.*unlock failed",
     "panic": r".*panic.*no order \*",
 }
 
@@ -124,7 +138,7 @@ class Names(unittest.TestCase):
         self.expect_of_worker(PYTHON, sys.executable, HERE / "failing.py", "QUEUE")
 
     def test_python_as_a_command(self):
-        self.expect_of_worker(PLAIN_PYTHON, "holdfast", "worker", "QUEUE", "--", sys.executable, HERE / "failing.py")
+        self.expect_of_worker(COMMAND, "holdfast", "worker", "QUEUE", "--", sys.executable, HERE / "failing.py")
 
     def test_celery(self):
         self.expect_of_tasks(

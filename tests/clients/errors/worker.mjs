@@ -17,6 +17,8 @@ const WAYS = {
   zod: (number) => z.object({ amount: z.number() }).parse({ amount: number }),
   missing: (number) => z.object({ email: z.string() }).parse({ amount: number }),
   assertion: (number) => assert.equal(Number(number), 0),
+  unpaid: (number) => assert.deepEqual({ paid: Number(number) }, { paid: 0 }),
+  unsent: (number) => assert.deepEqual({ sent: Number(number) }, { sent: 0 }),
   aggregate: (number) => Promise.any([get(401, number)]),
 };
 

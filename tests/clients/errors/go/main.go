@@ -40,6 +40,9 @@ func handle(_ context.Context, m *holdfast.Message) error {
 	case "joined":
 		_, err := os.Open("/missing/" + number)
 		return errors.Join(err, errors.New("rollback failed"))
+	case "unlocked":
+		_, err := os.Open("/missing/" + number)
+		return errors.Join(err, errors.New("unlock failed"))
 	default:
 		panic(fmt.Errorf("no order %s", number))
 	}
