@@ -39,6 +39,13 @@ bool op_is_logged(enum op_code op)
     return op < OP_NUMBERS && ops[op].kind == LOGGED;
 }
 
+bool op_is_dry_run(const struct op_request *request)
+{
+    return (request->op == OP_FAILED_RETRY && request->failed_retry.dry_run) ||
+           (request->op == OP_FAILED_DELETE && request->failed_delete.dry_run) ||
+           (request->op == OP_RETRYING_CHANGE && request->retrying_change.dry_run);
+}
+
 bool op_is_read(enum op_code op)
 {
     return op < OP_NUMBERS && ops[op].kind == READ;
@@ -1577,11 +1584,11 @@ static int check_selection(struct decode *d, uint32_t entries, struct slice erro
     if (ways > 1 || (ways == 0 && !is_narrowed)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "entries",
                       "or error_id, last_error or all must select the messages: give "
-                      "exactly one of them, or only tag, key or group");
+                      "exactly one of them, or only tag, key, group or since");
     }
     if (entries > 0 && is_narrowed) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "entries",
-                      "cannot be combined with tag, key or group: leave those out");
+                      "cannot be combined with tag, key, group or since: leave those out");
     }
     if (entries > 0 && cursor.data != NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "cursor",
@@ -1592,7 +1599,9 @@ static int check_selection(struct decode *d, uint32_t entries, struct slice erro
 
 #define CHECK_SELECTION(d, op)                                                         \
     check_selection((d), (op)->count, (op)->error_id, (op)->last_error, (op)->all,     \
-                    (op)->tag.len + (op)->key.len + (op)->group.len > 0, (op)->cursor)
+                    (op)->tag.len + (op)->key.len + (op)->group.len > 0 ||             \
+                        (op)->since.set,                                               \
+                    (op)->cursor)
 
 static int check_retrying_kind(struct decode *d, const struct op_retrying_change *change)
 {

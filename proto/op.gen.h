@@ -1715,6 +1715,9 @@ struct op_failed_list {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
+    /* Unix ms: only those whose last failure is known, and was at or after this
+     * time; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms since;
 };
 
 struct op_failed_entry {
@@ -1736,6 +1739,12 @@ struct op_failed_retry {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
+    /* Unix ms: only those whose last failure is known, and was at or after this
+     * time; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms since;
+    /* only count the messages. The request is answered as a read, and changes
+     * nothing */
+    bool dry_run;
 };
 
 struct op_failed_delete {
@@ -1752,6 +1761,12 @@ struct op_failed_delete {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
+    /* Unix ms: only those whose last failure is known, and was at or after this
+     * time; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms since;
+    /* only count the messages. The request is answered as a read, and changes
+     * nothing */
+    bool dry_run;
 };
 
 struct op_freeze {
@@ -1799,6 +1814,9 @@ struct op_retrying_list {
     /* then also the ready messages that have failed, as always from cluster level 11
      * on. One that becomes ready between two pages may be listed twice */
     bool include_ready;
+    /* Unix ms: only those whose last failure is known, and was at or after this
+     * time; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms since;
 };
 
 struct op_retrying_change {
@@ -1820,6 +1838,12 @@ struct op_retrying_change {
     /* park only: also the ready messages that have failed. From cluster level 11 on,
      * a park or delete always takes those */
     bool include_ready;
+    /* Unix ms: only those whose last failure is known, and was at or after this
+     * time; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms since;
+    /* only count the messages. The request is answered as a read, and changes
+     * nothing */
+    bool dry_run;
 };
 
 struct op_recur_run {
@@ -2931,8 +2955,8 @@ struct op_error_count {
     /* the whole error of the first; `expired` or `displaced` if that was the cause */
     struct slice last_error;
     uint64_t count; /* number of messages with this error */
-    /* Unix ms of the latest one; for a message that is parked or waits for a retry,
-     * the start of its last delivery */
+    /* Unix ms of the latest one; a message without a known failure counts from when
+     * it became a dead letter */
     int64_t failed_at;
     /* Unix ms of the earliest one; a message that has failed several times counts
      * from its first delivery. 0 or absent = unknown */
@@ -2952,7 +2976,9 @@ struct op_failed_list_reply {
 };
 
 struct op_failed_reply {
-    uint64_t count; /* number of messages retried, parked or deleted */
+    /* number of messages retried, parked or deleted. With `dry_run`, how many would
+     * be if the queue has room for them */
+    uint64_t count;
     uint64_t skipped; /* number of selected messages that were not */
     struct slice explanation; /* why the last of those was skipped */
     /* repeat the request with it; absent when done. Messages that fail meanwhile are

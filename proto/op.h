@@ -88,6 +88,8 @@ struct op_reply {
 const char *op_name(unsigned op);
 bool op_is_logged(enum op_code op);
 bool op_is_read(enum op_code op);
+/* Whether this request of a logged operation changes nothing, and is answered as a read. */
+bool op_is_dry_run(const struct op_request *request);
 
 /* 1 to LIMIT_QUEUE_NAME letters, digits and . _ - : / beginning with a letter, a digit
  * or _. */

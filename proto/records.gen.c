@@ -3053,6 +3053,9 @@ static const struct field op_failed_list_fields[] = {
     {.number = FIELD_GROUP, .kind = KIND_TEXT,
      .offset = offsetof(struct op_failed_list, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only those of this group"},
+    {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS, .flags = FIELD_TIME,
+     .offset = offsetof(struct op_failed_list, since), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
 };
 
 static uint64_t op_failed_list_present(const void *base)
@@ -3069,7 +3072,8 @@ static uint64_t op_failed_list_present(const void *base)
            (uint64_t)(r->partial) << 6 |
            (uint64_t)(r->tag.data != NULL) << 7 |
            (uint64_t)(r->key.data != NULL) << 8 |
-           (uint64_t)(r->group.data != NULL) << 9;
+           (uint64_t)(r->group.data != NULL) << 9 |
+           (uint64_t)(r->since.set) << 10;
 }
 
 static const struct field op_failed_entry_fields[] = {
@@ -3124,6 +3128,13 @@ static const struct field op_failed_retry_fields[] = {
     {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_failed_retry, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only those of this group"},
+    {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS,
+     .flags = FIELD_TIME | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_failed_retry, since), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_failed_retry, dry_run), .high = 1,
+     .meaning = "only count the messages. The request is answered as a read, and changes nothing"},
 };
 
 static uint64_t op_failed_retry_present(const void *base)
@@ -3140,7 +3151,9 @@ static uint64_t op_failed_retry_present(const void *base)
            (uint64_t)(r->partial) << 6 |
            (uint64_t)(r->tag.data != NULL) << 7 |
            (uint64_t)(r->key.data != NULL) << 8 |
-           (uint64_t)(r->group.data != NULL) << 9;
+           (uint64_t)(r->group.data != NULL) << 9 |
+           (uint64_t)(r->since.set) << 10 |
+           (uint64_t)(r->dry_run) << 11;
 }
 
 static const struct field op_failed_delete_fields[] = {
@@ -3178,6 +3191,13 @@ static const struct field op_failed_delete_fields[] = {
     {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_failed_delete, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only those of this group"},
+    {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS,
+     .flags = FIELD_TIME | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_failed_delete, since), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_failed_delete, dry_run), .high = 1,
+     .meaning = "only count the messages. The request is answered as a read, and changes nothing"},
 };
 
 static uint64_t op_failed_delete_present(const void *base)
@@ -3194,7 +3214,9 @@ static uint64_t op_failed_delete_present(const void *base)
            (uint64_t)(r->partial) << 6 |
            (uint64_t)(r->tag.data != NULL) << 7 |
            (uint64_t)(r->key.data != NULL) << 8 |
-           (uint64_t)(r->group.data != NULL) << 9;
+           (uint64_t)(r->group.data != NULL) << 9 |
+           (uint64_t)(r->since.set) << 10 |
+           (uint64_t)(r->dry_run) << 11;
 }
 
 static const struct field op_freeze_fields[] = {
@@ -3308,6 +3330,9 @@ static const struct field op_retrying_list_fields[] = {
     {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_retrying_list, include_ready), .high = 1,
      .meaning = "then also the ready messages that have failed, as always from cluster level 11 on. One that becomes ready between two pages may be listed twice"},
+    {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS, .flags = FIELD_TIME,
+     .offset = offsetof(struct op_retrying_list, since), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
 };
 
 static uint64_t op_retrying_list_present(const void *base)
@@ -3325,7 +3350,8 @@ static uint64_t op_retrying_list_present(const void *base)
            (uint64_t)(r->tag.data != NULL) << 7 |
            (uint64_t)(r->key.data != NULL) << 8 |
            (uint64_t)(r->group.data != NULL) << 9 |
-           (uint64_t)(r->include_ready) << 10;
+           (uint64_t)(r->include_ready) << 10 |
+           (uint64_t)(r->since.set) << 11;
 }
 
 static const struct field op_retrying_change_fields[] = {
@@ -3370,6 +3396,13 @@ static const struct field op_retrying_change_fields[] = {
     {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_retrying_change, include_ready), .high = 1,
      .meaning = "park only: also the ready messages that have failed. From cluster level 11 on, a park or delete always takes those"},
+    {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS,
+     .flags = FIELD_TIME | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_retrying_change, since), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_retrying_change, dry_run), .high = 1,
+     .meaning = "only count the messages. The request is answered as a read, and changes nothing"},
 };
 
 static uint64_t op_retrying_change_present(const void *base)
@@ -3388,7 +3421,9 @@ static uint64_t op_retrying_change_present(const void *base)
            (uint64_t)(r->tag.data != NULL) << 8 |
            (uint64_t)(r->key.data != NULL) << 9 |
            (uint64_t)(r->group.data != NULL) << 10 |
-           (uint64_t)(r->include_ready) << 11;
+           (uint64_t)(r->include_ready) << 11 |
+           (uint64_t)(r->since.set) << 12 |
+           (uint64_t)(r->dry_run) << 13;
 }
 
 static const struct field op_recur_run_fields[] = {
@@ -6728,7 +6763,7 @@ static const struct field op_error_count_fields[] = {
     {.number = FIELD_FAILED_AT, .kind = KIND_I64, .flags = FIELD_IN_JSON | FIELD_TIME,
      .offset = offsetof(struct op_error_count, failed_at), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery"},
+     .meaning = "Unix ms of the latest one; a message without a known failure counts from when it became a dead letter"},
     {.number = FIELD_FIRST_FAILED_AT, .kind = KIND_I64, .flags = FIELD_TIME,
      .offset = offsetof(struct op_error_count, first_failed_at), .low = INT64_MIN,
      .high = INT64_MAX,
@@ -6779,7 +6814,7 @@ static uint64_t op_failed_list_reply_present(const void *base)
 static const struct field op_failed_reply_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_failed_reply, count),
-     .meaning = "number of messages retried, parked or deleted"},
+     .meaning = "number of messages retried, parked or deleted. With `dry_run`, how many would be if the queue has room for them"},
     {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_failed_reply, skipped),
      .meaning = "number of selected messages that were not"},

@@ -333,7 +333,11 @@ static const struct tool_flag explain_flags[] = {
 #define NARROWING_FLAGS                                                                \
     {"tag", "TAG", false, "only the messages with this tag"},                          \
     {"key", "KEY", false, "only the messages that have this key"},                     \
-    {"group", "GROUP", false, "only the messages of this group"}
+    {"group", "GROUP", false, "only the messages of this group"},                      \
+    {"since", "TIME", false, "only the messages whose last failure was at or after this time, " \
+                             "or within this duration, such as 2h"}
+
+#define FAILED_DRY_RUN_FLAG {"dry-run", NULL, false, "only count the messages, and change nothing"}
 
 static const struct tool_flag failed_list_flags[] = {
     RETRYING_FLAG,
@@ -353,6 +357,7 @@ static const struct tool_flag failed_retry_flags[] = {
     NARROWING_FLAGS,
     {"all", NULL, false, "all of them, whatever their error"},
     {"rate", "N", false, "retry N messages per second (default: all at once)"},
+    FAILED_DRY_RUN_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -362,6 +367,7 @@ static const struct tool_flag failed_park_flags[] = {
     TASK_FLAG,
     NARROWING_FLAGS,
     {"all", NULL, false, "all of them, whatever their error"},
+    FAILED_DRY_RUN_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -373,6 +379,7 @@ static const struct tool_flag failed_delete_flags[] = {
     TASK_FLAG,
     NARROWING_FLAGS,
     {"all", NULL, false, "all of them, whatever their error"},
+    FAILED_DRY_RUN_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -954,8 +961,8 @@ const struct tool_command tool_commands[] = {
      "Use this command to retry a queue's failed messages, whether they are parked or in "
      "its dead-letter queue. Use 'redrive start' to move a whole dead-letter queue in the "
      "background, and 'kick' to retry a number of parked messages.\n"
-     "Give message IDs, --all, or any of --error, --task, --tag, --key and --group, which must all "
-     "match. The messages become ready in QUEUE, with their "
+     "Give message IDs, --all, or any of --error, --task, --tag, --key, --group and --since, which "
+     "must all match. The messages become ready in QUEUE, with their "
      "counters at 0; with --retrying, they keep their counters. Exits with 1 if these flags "
      "match nothing, or if a message was skipped, for example because the queue is full or "
      "another message has its dedup id.\n"

@@ -22,6 +22,7 @@
 struct change {
     struct selection selection;
     enum retrying_action action;
+    bool dry_run;
     int64_t rate; /* Messages per second; 0 = no limit. */
     uint64_t count;
     uint64_t skipped;
@@ -29,15 +30,16 @@ struct change {
     char why[128];
 };
 
-static struct op_request request_of(const struct selection *s,
-                                    enum retrying_action action,
+static struct op_request request_of(const struct change *c, const struct selection *s,
                                     struct op_failed_entry *entries, uint32_t count)
 {
+    const enum retrying_action action = c->action;
+
 #define FIELDS                                                                         \
     .queue = slice_text(s->t->words[0]), .entries = entries, .count = count,           \
     .error_id = s->error_id, .last_error = s->error, .all = s->all,                    \
     .partial = s->partial, .tag = s->tag, .key = s->key, .group = s->group,            \
-    .cursor = s->cursor
+    .since = s->since, .cursor = s->cursor, .dry_run = c->dry_run
     if (s->retrying) {
         return (struct op_request){
             .op = OP_RETRYING_CHANGE,
@@ -65,7 +67,7 @@ static int change_selected(struct change *c)
     struct selection *s = &c->selection;
 
     for (bool more = true; more;) {
-        const struct op_request request = request_of(s, c->action, NULL, 0);
+        const struct op_request request = request_of(c, s, NULL, 0);
         struct client_answer *answer = NULL;
         const int rc = tool_ask(s->t, &request, NULL, &answer);
 
@@ -87,7 +89,7 @@ static int change_step(struct change *c, struct op_failed_entry *entries,
 {
     struct tool *t = c->selection.t;
     const struct selection by_id = {.t = t, .retrying = c->selection.retrying};
-    const struct op_request request = request_of(&by_id, c->action, entries, count);
+    const struct op_request request = request_of(c, &by_id, entries, count);
     struct client_answer *answer = NULL;
     struct op_failed_reply page;
     struct hf_error error;
@@ -117,15 +119,16 @@ static int change_step(struct change *c, struct op_failed_entry *entries,
 static int change_entries(struct change *c, struct op_failed_entry *entries,
                           size_t total)
 {
+    const bool is_paced = c->rate != 0 && !c->dry_run;
     struct pace pace = {0};
     int rc = TOOL_DONE;
 
-    if (c->rate != 0) {
+    if (is_paced) {
         pace_start(&pace, c->rate);
     }
     for (size_t at = 0; at < total && rc == TOOL_DONE;) {
         const uint32_t most = (uint32_t)MIN(total - at, LIMIT_BATCH);
-        const uint32_t count = c->rate != 0 ? pace_wait(&pace, most) : most;
+        const uint32_t count = is_paced ? pace_wait(&pace, most) : most;
         const uint64_t before = c->count;
 
         if (count == 0) {
@@ -134,7 +137,7 @@ static int change_entries(struct change *c, struct op_failed_entry *entries,
         }
         rc = change_step(c, entries + at, count);
         at += count;
-        if (c->rate != 0) {
+        if (is_paced) {
             pace_count(&pace, c->count - before);
         }
         progress_report(c->selection.t->progress, at, total);
@@ -267,7 +270,7 @@ static int read_change(struct tool *t, enum retrying_action action, struct chang
     bool has_rate;
     int ways;
 
-    *c = (struct change){.action = action};
+    *c = (struct change){.action = action, .dry_run = tool_flag(t, "dry-run") != NULL};
     if (selection_read(t, s) != TOOL_DONE ||
         (action == RETRYING_RETRY &&
          !tool_flag_number(t, "rate", 1, RATE_MAX, &has_rate, &c->rate))) {
@@ -278,10 +281,10 @@ static int read_change(struct tool *t, enum retrying_action action, struct chang
     s->partial =
         s->partial && (action != RETRYING_DELETE || tool_flag(t, "partial") != NULL);
     ways = has_ids + (tool_flag(t, "error") != NULL || s->task != NULL) + s->all;
-    if (ways > 1 || (selection_is_narrowed(s) ? has_ids : ways == 0)) {
-        return tool_usage(t,
-                          "give exactly one of: message IDs, --error or --all; "
-                          "--task, --tag, --key and --group go alone or with --error");
+    if (ways > 1 || (selection_is_narrowed(s) || s->since.set ? has_ids : ways == 0)) {
+        return tool_usage(
+            t, "give exactly one of: message IDs, --error or --all; "
+               "--task, --tag, --key, --group and --since go alone or with --error");
     }
     for (unsigned i = 1; i < t->word_count; i++) {
         if (!format_read_id(t->words[i], &id)) {
@@ -298,8 +301,9 @@ static void report_rest(const struct change *c)
 
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
     if (c->skipped > 0) {
-        format_print(stderr, "holdfast: %s: %" PRIu64 " skipped%s because %s\n",
-                     command, c->skipped, c->skipped > 1 ? ", the last" : "", c->why);
+        format_print(stderr, "holdfast: %s: %" PRIu64 " %sskipped%s because %s\n",
+                     command, c->skipped, c->dry_run ? "would be " : "",
+                     c->skipped > 1 ? ", the last" : "", c->why);
     }
     if (c->left > 0) {
         format_print(stderr,
@@ -326,10 +330,11 @@ static int change(struct tool *t, enum retrying_action action, const char *done)
         return rc;
     }
     if (t->json) {
-        tool_print(json_pack("{s:s, s:I, s:I}", "queue", t->words[0], "count",
-                             (json_int_t)c.count, "skipped", (json_int_t)c.skipped));
+        tool_print(json_pack("{s:s, s:I, s:I, s:o*}", "queue", t->words[0], "count",
+                             (json_int_t)c.count, "skipped", (json_int_t)c.skipped,
+                             "dry_run", c.dry_run ? json_true() : NULL));
     } else {
-        printf("%" PRIu64 " %s\n", c.count, done);
+        printf("%" PRIu64 " %s%s\n", c.count, c.dry_run ? "would be " : "", done);
     }
     if (c.count + c.skipped + c.left == 0) {
         rc = report_no_match(&c.selection);

@@ -2,6 +2,7 @@
 #include "broker/tool/tool_selection.h"
 
 #include "broker/tool/tool_ask.h"
+#include "proto/clock.h"
 #include "proto/encoding.h"
 
 #include <inttypes.h>
@@ -18,6 +19,23 @@ static bool read_name(struct tool *t, const char *flag, size_t longest,
         return false;
     }
     *out = value != NULL ? slice_text(value) : (struct slice){0};
+    return true;
+}
+
+/* A duration counts back from now, so that all requests of the command get the same time. */
+static bool read_since(struct tool *t, struct optional_ms *since)
+{
+    const char *text = tool_flag(t, "since");
+    int64_t ago_ms;
+
+    if (text == NULL || strpbrk(text, "-:") != NULL ||
+        text[strspn(text, "0123456789")] == '\0') {
+        return tool_flag_time(t, "since", &since->set, &since->value);
+    }
+    if (!tool_flag_duration(t, "since", &since->set, &ago_ms)) {
+        return false;
+    }
+    since->value = clock_wall_ms() - ago_ms;
     return true;
 }
 
@@ -40,7 +58,8 @@ int selection_read(struct tool *t, struct selection *s)
     }
     return read_name(t, "tag", LIMIT_TAG, &s->tag) &&
                    read_name(t, "key", LIMIT_KEY, &s->key) &&
-                   read_name(t, "group", LIMIT_GROUP, &s->group)
+                   read_name(t, "group", LIMIT_GROUP, &s->group) &&
+                   read_since(t, &s->since)
                ? TOOL_DONE
                : TOOL_USAGE;
 }
@@ -67,6 +86,12 @@ void selection_print_none(FILE *out, const struct selection *s)
             joint = "and";
         }
     }
+    if (s->since.set) {
+        char time[FORMAT_TIME];
+
+        format_time(s->since.value, time);
+        fprintf(out, " that failed since %s", time);
+    }
 }
 
 bool selection_turn_page(struct selection *s, struct slice cursor)
@@ -86,7 +111,7 @@ struct op_request selection_list_request(const struct selection *s, bool by_erro
     .queue = slice_text(s->t->words[0]), .by_error = by_error,                         \
     .error_id = s->error_id, .last_error = s->error, .partial = s->partial,            \
     .tag = s->tag, .key = s->key, .group = s->group, .cursor = s->cursor,              \
-    .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
+    .since = s->since, .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
     return s->retrying
                ? (struct op_request){.op = OP_RETRYING_LIST,
                                      .retrying_list = {FIELDS, .include_ready = true}}
@@ -120,20 +145,43 @@ static void hint_beyond_dead_letters(const struct tool *t,
     }
 }
 
+/* During a pause, all retries become due, and no counter of the queue shows them. */
+static int hint_at_due_retries(struct tool *t)
+{
+    const struct selection retries = {.t = t, .retrying = true};
+    const struct op_request request = selection_list_request(&retries, true, 1);
+    struct client_answer *answer = NULL;
+    const int rc = tool_ask(t, &request, NULL, &answer);
+
+    if (rc == TOOL_DONE && answer->reply.failed_list.error_count > 0) {
+        format_print(stderr,
+                     "holdfast: %s: %s has messages whose retry is due: add --retrying "
+                     "to select those\n",
+                     t->command->name, t->words[0]);
+    }
+    client_answer_free(answer);
+    return rc;
+}
+
 int selection_hint_at_others(struct selection *s)
 {
     const struct op_request request = {.op = OP_QUEUE_SHOW,
                                        .queue_show.queue = slice_text(s->t->words[0])};
     struct client_answer *answer = NULL;
-    const int rc = s->retrying ? TOOL_DONE : tool_ask(s->t, &request, NULL, &answer);
+    int rc = s->retrying ? TOOL_DONE : tool_ask(s->t, &request, NULL, &answer);
 
     if (s->retrying || rc != TOOL_DONE) {
         return rc;
     }
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
     for (uint32_t i = 0; i < answer->reply.queue_list.count; i++) {
-        hint_beyond_dead_letters(s->t, &answer->reply.queue_list.queues[i]);
+        const struct op_queue_info *queue = &answer->reply.queue_list.queues[i];
+
+        hint_beyond_dead_letters(s->t, queue);
+        if (queue->retrying == 0 && queue->ready > 0) {
+            rc = hint_at_due_retries(s->t);
+        }
     }
     client_answer_free(answer);
-    return TOOL_DONE;
+    return rc;
 }

@@ -22,6 +22,7 @@ struct selection {
     struct slice tag;
     struct slice key;
     struct slice group;
+    struct optional_ms since;
     struct slice cursor;
     uint8_t id_bytes[ERROR_TEXT_ID_BYTES];
     uint8_t cursor_bytes[LIMIT_CURSOR];

@@ -112,6 +112,12 @@ bool client_may_repeat(const struct op_request *r)
     case OP_TOPIC_MODIFY:
         return (r->topic_modify.kind == 1) ||
                ((r->topic_modify.kind == 2) && r->topic_modify.if_version == 0);
+    case OP_FAILED_RETRY:
+        return r->failed_retry.dry_run != 0;
+    case OP_FAILED_DELETE:
+        return r->failed_delete.dry_run != 0;
+    case OP_RETRYING_CHANGE:
+        return r->retrying_change.dry_run != 0;
     default:
         return false;
     }

@@ -26,6 +26,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/history/record.h"
 #include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/frozen/owner.h"
@@ -82,7 +83,7 @@ static const struct {
     [TREE_GROUP_RATE] = {5 + 1, GROUP_RATE_TIMER_BYTES + LIMIT_GROUP, 1,
                          GROUP_RATE_RECORD_BYTES},
     [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
-    [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETRYING_KEY_BYTES, 8, 8},
+    [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETURNED_KEY_MAX, 8, 8},
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
     [TREE_BUNDLE] = {BUNDLE_PREFIX_BYTES + 1, BUNDLE_REPEAT_KEY_BYTES, 1, BUNDLE_FINAL_BYTES},
     [TREE_DEFERRED] = {1, ANY, 1, ANY},
@@ -218,8 +219,11 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_HISTORY:
         return history_is_sound(key, value);
     case TREE_AGE:
-    case TREE_RETRYING:
         return is_time(key.data + 4);
+    case TREE_RETRYING:
+        return key.len == RETRYING_KEY_BYTES
+                   ? (bytes_get_u32(key.data) & GROUPED_BIT) == 0 && is_time(key.data + 4)
+                   : returned_is_key(key) && is_time(key.data + key.len - 16);
     case TREE_DUE:
         return due_is_sound(key, value);
     case TREE_ATTEMPT:

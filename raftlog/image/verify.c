@@ -31,6 +31,7 @@
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/standing.h"
 #include "raftlog/machine/lease/requeue.h"
+#include "raftlog/machine/lease/returned.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -341,8 +342,52 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     return HF_OK;
 }
 
+/* Whether the index of returned.h has all records that it must have for this entry of `ready`. */
+static bool has_returned_records(struct verify *v, struct slice key, struct slice value)
+{
+    const struct queue *q =
+        queue_find_number(&v->m->queues, bytes_get_u32(key.data) & ~GROUPED_BIT);
+    uint8_t at[RETURNED_KEY_MAX];
+    struct slice floor;
+    struct slot slot;
+
+    if (q == NULL || (q->flags & QUEUE_RETURNED_INDEXED) == 0 ||
+        slot_decode(value, &slot) != HF_OK ||
+        place_is_purged(q, bytes_get_u64(key.data + key.len - 8), &slot)) {
+        return true;
+    }
+    for (int i = 0; i < RETURNED_KINDS; i++) {
+        const enum returned_kind kind = (enum returned_kind)i;
+
+        if (returned_is_of_kind(v->m, &slot, kind) &&
+            (!store_get(v->m->store, TREE_RETRYING, returned_key(at, kind, key), &floor) ||
+             bytes_get_u64(floor.data) != q->floor_id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int see_returned(struct verify *v, struct slice key)
+{
+    uint8_t at[GROUPED_KEY_BYTES];
+    struct slice entry;
+    struct slot slot;
+
+    return store_get(v->m->store, TREE_READY, returned_ready_key(at, key), &entry) &&
+                   slot_decode(entry, &slot) == HF_OK &&
+                   returned_is_of_kind(v->m, &slot, returned_kind_of(key))
+               ? HF_OK
+               : wrong(v, "message %llu is listed as ready again, but is not",
+                       (unsigned long long)bytes_get_u64(key.data + key.len - 8));
+}
+
 static int see_ready(void *ctx, struct slice key, struct slice value)
 {
+    if (!has_returned_records(ctx, key, value)) {
+        return wrong(ctx, "message %llu is ready again, but is not listed so",
+                     (unsigned long long)bytes_get_u64(key.data + key.len - 8));
+    }
     if (key.len == GROUPED_KEY_BYTES && value.len >= 8) {
         return see_place(ctx, bytes_get_u32(key.data) & ~GROUPED_BIT,
                          bytes_get_u64(key.data + 20), value, MESSAGE_READY,
@@ -387,13 +432,16 @@ static int see_retrying(void *ctx, struct slice key, struct slice value)
     struct verify *v = ctx;
     uint64_t id = bytes_get_u64(key.data + 12);
     const struct queue *q;
-    struct tally *t = tally_of(v, bytes_get_u32(key.data), &q);
+    struct tally *t = tally_of(v, bytes_get_u32(key.data) & ~GROUPED_BIT, &q);
     uint8_t at[DUE_KEY_BYTES];
     struct slice entry;
     struct slot slot;
 
     if (t != NULL && (q->flags & QUEUE_SWEEPING) != 0 && bytes_get_u64(value.data) != q->floor_id) {
         return HF_OK;
+    }
+    if (returned_is_key(key)) {
+        return see_returned(v, key);
     }
     if (t == NULL ||
         !store_get(v->m->store, TREE_DUE,

@@ -13,6 +13,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/admission/expendable.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cancel_attempt.h"
@@ -72,6 +73,7 @@ void machine_raise_level(struct machine *m, uint32_t level)
         m->level = level;
         machine_choose_layout(m);
         age_touch_queues(m);
+        returned_touch_queues(m);
     }
 }
 

@@ -311,6 +311,9 @@ void machine_retrying_list(struct machine *m, const struct op_retrying_list *op,
                            struct arena *arena, struct op_reply *reply);
 void machine_failed_list(struct machine *m, const struct op_failed_list *op,
                          struct arena *arena, struct op_reply *reply);
+/* FAILED_RETRY, FAILED_DELETE or RETRYING_CHANGE. Outside the log, it must be a dry run. */
+void machine_change_failed(struct machine *m, const struct op_request *request,
+                           struct arena *arena, struct op_reply *reply);
 /* The value of a queue's label, borrowed; absent unless both exist. */
 struct slice machine_queue_label(struct machine *m, struct slice queue, struct slice label);
 /* Counts the queues whose names continue this prefix, up to `most`. */

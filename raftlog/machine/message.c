@@ -21,11 +21,14 @@
 
 /* ---- slots ---- */
 
-#define FORM_MASK        15U
+#define FORM_MASK        7U
+#define FORM_KEEPS_GROUP 8U
 #define FORM_CAUSE_SHIFT 4U
 #define FORM_CAUSE_MASK  3U
 #define FORM_REQUEUED    0x40U
 #define FORM_TTL_ENDED   0x80U
+
+#define LENGTH_FAILED 0x8000U /* In the length of the error. */
 
 #define MARK_SUSPICION 3u
 #define MARK_EXCUSED   4u
@@ -39,7 +42,7 @@ static bool slot_is_fresh(const struct slot *slot)
     return slot->epoch == 0 && slot->deliveries == 0 && slot->failures == 0 &&
            slot->first_received_ms == 0 && slot->since_ms == 0 &&
            slot->expires_ms == 0 && slot->version == 0 && slot->consumer_len == 0 &&
-           slot->error_len == 0 && slot->arrival == 0;
+           slot->error_len == 0 && slot->arrival == 0 && slot->failed_ms == 0;
 }
 
 static size_t encode_form(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
@@ -69,7 +72,7 @@ static size_t encode_form(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
     *p++ = slot->consumer_len;
     memcpy(p, slot->consumer, slot->consumer_len);
     p += slot->consumer_len;
-    bytes_put_u16(p, slot->error_len);
+    bytes_put_u16(p, slot->error_len | (slot->failed_ms != 0 ? LENGTH_FAILED : 0));
     p += 2;
     memcpy(p, slot->error, slot->error_len);
     p += slot->error_len;
@@ -81,6 +84,10 @@ static size_t encode_form(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
         bytes_put_i64(p, slot->redriven_ms);
         p += 8;
     }
+    if (slot->failed_ms != 0) {
+        bytes_put_i64(p, slot->failed_ms);
+        p += 8;
+    }
     return (size_t)(p - at);
 }
 
@@ -90,6 +97,7 @@ size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
 
     at[0] |= (uint8_t)(slot->cause << FORM_CAUSE_SHIFT);
     at[0] |= slot_awaits_deletion(slot) ? FORM_TTL_ENDED : 0;
+    at[0] |= slot->keeps_group ? FORM_KEEPS_GROUP : 0;
     if (slot->first_position_ms != 0) {
         at[0] |= FORM_REQUEUED;
         bytes_put_i64(at + len, slot->first_position_ms);
@@ -134,6 +142,7 @@ int slot_decode(struct slice value, struct slot *slot)
             return HF_E_CORRUPT;
         }
     }
+    slot->keeps_group = (at[0] & FORM_KEEPS_GROUP) != 0;
     slot->alone = (at[1] & MARK_ALONE) != 0;
     slot->suspicion = at[1] & MARK_SUSPICION;
     slot->excused = (at[1] & MARK_EXCUSED) != 0;
@@ -148,6 +157,7 @@ int slot_decode(struct slice value, struct slot *slot)
     slot->consumer_len = 0;
     slot->error_len = 0;
     slot->redriven_ms = 0;
+    slot->failed_ms = 0;
     if (form == 1) {
         slot->first_received_ms = 0;
         slot->since_ms = 0;
@@ -179,6 +189,11 @@ int slot_decode(struct slice value, struct slot *slot)
     }
     memcpy(slot->consumer, at + 61, slot->consumer_len);
     slot->error_len = bytes_get_u16(at + consumer_end);
+    if ((slot->error_len & LENGTH_FAILED) != 0) {
+        slot->error_len &= (uint16_t)~LENGTH_FAILED;
+        value.len -= 8;
+        slot->failed_ms = bytes_get_i64(at + value.len);
+    }
     error_end = consumer_end + 2 + slot->error_len;
     if (slot->error_len > LIMIT_ERROR ||
         value.len != error_end + 8u * (form - 2u)) {

@@ -31,8 +31,9 @@
  * Slot: the value of an index entry.
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
- *        from level 11 on, the form is in bits 0 to 3, and bits 4 and 5 are its slot_cause;
- *        bit 6, it has a first position (lease/requeue.h); bit 7, see slot_awaits_deletion
+ *        from level 11 on, the form is in bits 0 to 2; bit 3, it has not left a group
+ *        (lease/group_select.h); bits 4 and 5 are its slot_cause; bit 6, it has a first position
+ *        (lease/requeue.h); bit 7, see slot_awaits_deletion
  *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h);
  *        from level 7 on: bit 3, the slot ends with its side bytes; bits 4 and 5 its part_state;
  *        from level 10 on: bit 6, it runs alone; bit 7, it has crashes (lease/suspect.h)
@@ -44,6 +45,7 @@
  *    60  u8 length of the consumer, bytes; u16 length of the last error, bytes (at
  *        most LIMIT_REASON below level 4)
  *     .  u64 arrival [forms 3 and 4]    .  i64 redriven [form 4 only]
+ *     .  i64 last failure [from level 11 on, with the highest bit of the error's length]
  *     .  i64 first position [with bit 6 of the form]
  *     .  u8 crashes [with bit 7]
  *     .  u16 side bytes [any form, with bit 3]
@@ -124,6 +126,7 @@ struct slot {
     bool excused;
     bool alone;
     bool ttl_has_ended; /* Use slot_awaits_deletion. */
+    bool keeps_group; /* lease/group_select.h */
     uint8_t crashes;
     uint8_t cause; /* enum slot_cause */
     uint8_t part; /* enum part_state */
@@ -132,6 +135,7 @@ struct slot {
     uint32_t bytes;
     int64_t position_ms;
     int64_t first_position_ms; /* 0 unless a retry has changed its position. */
+    int64_t failed_ms;         /* 0 = not recorded: use standing_failed_ms. */
     int64_t first_received_ms;
     int64_t since_ms;
     int64_t expires_ms;
@@ -168,7 +172,13 @@ static inline bool slot_awaits_deletion(const struct slot *slot)
     return slot->ttl_has_ended && slot->expires_ms != 0;
 }
 
-#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u + 8u + 1u + 2u)
+#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u + 16u + 1u + 2u)
+
+/* Whether an encoded slot has the form 1, which is shorter than any other. */
+static inline bool slot_value_is_fresh(struct slice value)
+{
+    return value.len < 63;
+}
 
 size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX]);
 /* HF_E_CORRUPT. */

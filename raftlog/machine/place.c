@@ -21,6 +21,7 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/removal.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/routing/publisher.h"
 #include "raftlog/machine/standing.h"
 #include "raftlog/machine/lease/requeue.h"
@@ -195,6 +196,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
             store_put(
                 m->store, TREE_READY,
                 ready_key(key, q->number, slot->priority, slot->position_ms, id), value);
+            returned_enter(m, q, slice_of(key, sizeof key), slot);
             if ((slot->flags & SLOT_TAGGED) != 0) {
                 tags_put(m, q->number, id, slot->priority, slot->position_ms);
             }
@@ -276,16 +278,17 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
 
     if (state == MESSAGE_READY && store_here(m->store, TREE_READY, &key, &value) &&
         value.len >= 20) {
-        struct slot filed; /* only what `unfile` reads is decoded */
+        const uint64_t id = bytes_get_u64(key.data + key.len - 8);
+        struct slot filed; /* of a fresh slot, only what `unfile` reads is decoded */
 
         filed.flags = bytes_get_u16(value.data + 2);
         filed.priority = bytes_get_u32(value.data + 4);
         filed.position_ms = bytes_get_i64(value.data + 12);
         filed.first_position_ms = 0;
-        if ((filed.flags & SLOT_MOVED) != 0) { /* Only then can it have a first position. */
-            (void)place_slot(m, value, &filed);
+        if (!slot_value_is_fresh(value) && place_slot(m, value, &filed)) {
+            returned_leave(m, key, &filed);
         }
-        unfile(m, q, bytes_get_u64(key.data + key.len - 8), &filed);
+        unfile(m, q, id, &filed);
         q->front.priority = 0; /* a receive sets it again */
     }
     if (state == MESSAGE_SCHEDULED && store_here(m->store, TREE_DUE, &key, &value)) {

@@ -20,6 +20,7 @@
 #include "raftlog/machine/undo/inventory.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/group_select.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/rules/refuse.h"
@@ -424,7 +425,7 @@ void purge_ranges(struct machine *m, const struct queue *q, const struct op_queu
 enum group_phase { GROUP_READY, GROUP_LEASED, GROUP_SCHEDULED, GROUP_PARKED, GROUP_PHASES };
 
 #define GROUP_PASSES 3
-/* After the passes, one phase searches the ready messages that have left their groups. */
+/* After the passes, one phase visits the ready messages that have left their groups. */
 #define GROUP_LEFT (GROUP_PASSES * GROUP_PHASES)
 
 static bool is_group_cursor(const struct machine *m, struct slice cursor)
@@ -451,6 +452,26 @@ static void purge_group_ready(struct purge *p, const struct group *g)
            key.len == GROUPED_KEY_BYTES && memcmp(key.data, from, 12) == 0 &&
            visit(p, MESSAGE_READY, bytes_get_i64(key.data + 12), bytes_get_u64(key.data + 20),
                  value)) {
+    }
+}
+
+static void purge_left_group(struct purge *p)
+{
+    uint8_t from[READY_KEY_BYTES];
+    struct slice key;
+    struct slice value;
+
+    while (p->left > 0 &&
+           returned_seek(p->m, p->q, RETURNED_LEFT_GROUP,
+                         ready_key(from, p->q->number, (uint32_t)p->next.priority,
+                                   p->next.time_ms, p->next.id),
+                         &key, &value) &&
+           bytes_get_u32(key.data) == p->q->number) {
+        p->next.priority = bytes_get_u32(key.data + 4);
+        if (!visit(p, MESSAGE_READY, bytes_get_i64(key.data + 8), bytes_get_u64(key.data + 16),
+                   value)) {
+            return;
+        }
     }
 }
 
@@ -520,8 +541,7 @@ void apply_queue_purge_group(struct machine *m, const struct apply *a)
     }
     if (m->level >= LEVEL_ONE_CUSTOMER && p.left > 0) {
         p.phase = GROUP_LEFT;
-        p.states = 1U << MESSAGE_SCHEDULED; /* Also those that have become ready meanwhile. */
-        purge_ready(&p);
+        purge_left_group(&p);
     }
     end_step(&p, &a->reply->count);
     m->chain = machine_mix(m->chain, p.removed);
@@ -533,8 +553,8 @@ static void add_group_range(const struct queue *q, uint32_t phase, const struct 
     uint8_t key[GROUPED_KEY_BYTES];
 
     if (phase == GROUP_LEFT) {
-        place_ranges_add(out, q, TREE_READY,
-                         ready_key(key, q->number, (uint32_t)n->priority, n->time_ms, n->id));
+        returned_add_range(q, RETURNED_LEFT_GROUP,
+                           ready_key(key, q->number, (uint32_t)n->priority, n->time_ms, n->id), out);
     } else if (phase % GROUP_PHASES == GROUP_READY) {
         place_ranges_add(out, q, TREE_READY,
                          grouped_key(key, q->number, n->priority, n->time_ms, n->id));

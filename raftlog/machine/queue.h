@@ -79,6 +79,8 @@ enum lane {
 #define QUEUE_ROUTED  0x80000u /* it holds the history of a topic (routing/topic_history.h) */
 #define QUEUE_CANDIDATES         0x1000000u /* lease/candidate.h, from level 11 on */
 #define QUEUE_CANDIDATES_PARTIAL 0x2000000u
+#define QUEUE_RETURNED_INDEXED  0x4000000u /* lease/returned.h, from level 11 on */
+#define QUEUE_RETURNED_INDEXING 0x8000000u /* The running sweep completes that index. */
 #define QUEUE_HOLDING  (QUEUE_TIMERS | QUEUE_PREPARED | QUEUE_ROUTED)
 
 #define QUEUE_HOT_BYTES      256u

@@ -3,6 +3,7 @@
 #include "raftlog/machine/read.h"
 
 #include "raftlog/machine/lease/group_select.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/lease/tenant.h"
 #include "raftlog/machine/bundle/show.h"
 #include "raftlog/machine/lease/attempt.h"
@@ -658,18 +659,36 @@ static int peek_one(struct machine *m, const struct queue *q, enum message_state
     return read_message(m, q, id, &slot, place, arena, out);
 }
 
+/* Whether this part of a peek looks for the ready messages that have left their group. */
+static bool seeks_left_group(const struct op_peek *op, const struct range *r)
+{
+    return op->state == MESSAGE_READY && op->group.len > 0 && r->key_len == READY_KEY_BYTES;
+}
+
+static bool peek_first(struct machine *m, const struct queue *q, const struct op_peek *op,
+                       const struct range *r, struct slice from, struct slice *key,
+                       struct slice *value)
+{
+    if (seeks_left_group(op, r)) {
+        return returned_seek(m, q, RETURNED_LEFT_GROUP, from, key, value);
+    }
+    return op->retry ? retrying_seek(m, q, from, key, value)
+                     : store_seek(m->store, r->tree, from, key, value);
+}
+
 /* The entry after `after`, under the cursor. */
 static bool peek_next(struct machine *m, const struct queue *q, const struct op_peek *op,
                       const struct range *r, const uint8_t *after, struct slice *key,
                       struct slice *value)
 {
-    uint8_t from[DUE_KEY_BYTES];
+    uint8_t from[GROUPED_KEY_BYTES];
 
-    return op->retry ? retrying_seek(m, q,
-                                     due_key(from, q->number, LANE_SCHEDULED,
-                                             bytes_get_i64(after + 5), bytes_get_u64(after + 13) + 1),
-                                     key, value)
-                     : store_next(m->store, r->tree, key, value);
+    if (!op->retry && !seeks_left_group(op, r)) {
+        return store_next(m->store, r->tree, key, value);
+    }
+    memcpy(from, after, r->key_len);
+    bytes_put_u64(from + r->key_len - 8, bytes_get_u64(after + r->key_len - 8) + 1);
+    return peek_first(m, q, op, r, slice_of(from, r->key_len), key, value);
 }
 
 static bool is_retry(const struct machine *m, struct slice value)
@@ -716,8 +735,7 @@ static void peek_range(struct machine *m, const struct queue *q,
         start = due_key(from, q->number, LANE_SCHEDULED, r->from_ms, 0);
     }
     memcpy(last, r->prefix, r->prefix_len);
-    more = op->retry ? retrying_seek(m, q, start, &key, &value)
-                     : store_seek(m->store, r->tree, start, &key, &value);
+    more = peek_first(m, q, op, r, start, &key, &value);
     if (more && cursor.data != NULL && slice_equal(key, cursor)) {
         more = peek_next(m, q, op, r, cursor.data, &key, &value);
     }
@@ -751,7 +769,7 @@ static void peek_range(struct machine *m, const struct queue *q,
 }
 
 /* The ready messages of one group have a part of `grouped` to themselves. Those that have left their
- * group follow, and must be searched for. */
+ * group follow. */
 static void peek_ready_of_group(struct machine *m, const struct queue *q, const struct op_peek *op,
                                 struct range grouped, struct arena *arena, struct op_reply *reply)
 {
@@ -889,9 +907,10 @@ void read_peek_ranges(const struct queue *q, const struct op_peek *op, struct pl
         return;
     }
     if (op->state == MESSAGE_READY && op->group.len > 0) { /* Those that have left their group. */
-        place_ranges_add(out, q, r.tree,
-                         op->cursor.len == READY_KEY_BYTES ? op->cursor
-                                                           : slice_of(r.prefix, r.prefix_len));
+        returned_add_range(q, RETURNED_LEFT_GROUP,
+                           op->cursor.len == READY_KEY_BYTES ? op->cursor
+                                                             : slice_of(r.prefix, r.prefix_len),
+                           out);
         return;
     }
     place_ranges_add(out, q, r.tree,
@@ -1060,6 +1079,10 @@ static void answer_read(struct machine *m, const struct op_request *request, int
 {
     if (frozen_check(m, request, arena, &reply->error) != HF_OK ||
         quarantine_check(m, request, arena, &reply->error) != HF_OK) {
+        return;
+    }
+    if (op_is_dry_run(request)) {
+        machine_change_failed(m, request, arena, reply);
         return;
     }
     switch (request->op) {

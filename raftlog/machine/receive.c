@@ -11,7 +11,7 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/candidate.h"
-#include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/lease/group_select.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/line.h"
@@ -170,9 +170,10 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
         group_plain_turn(q);
     }
     claim->slot.flags &= (uint16_t)~SLOT_INDEPENDENT;
+    group_select_note_first_epoch(t->m, &claim->slot);
     if (op->unordered && !op->partitioned && q->config.value[QUEUE_group_rate] == 0 &&
         group_keeps_order(q)) {
-        claim->slot.flags &= (uint16_t)~SLOT_GROUPED;
+        group_select_take_out(&claim->slot);
     }
     if (op->independent && (claim->slot.flags & SLOT_GROUPED) != 0) {
         claim->slot.flags |= SLOT_INDEPENDENT;

@@ -212,7 +212,7 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
     *slot = once->slot;
     slot->part = PART_NONE;
     slot->flags = 0;
-    slot->first_position_ms = 0;
+    standing_start_anew(slot);
     standing_set_cause(m->level, slot, CAUSE_NO_FAILURE);
     slot->side_bytes = 0;
     slot->expires_ms = 0;

@@ -37,6 +37,24 @@ static const struct standing_rules table[STANDINGS] = {
                        .part = PART_PARKED},
 };
 
+/* For an attempt that ended below level 11. */
+static bool has_certainly_failed(const struct slot *slot)
+{
+    return standing_has_lapsed(slot) ||
+           (slot->failures > 0 && slot->failures >= slot->deliveries);
+}
+
+int64_t standing_failed_ms(enum message_state state, const struct slot *slot)
+{
+    /* An operator's park and an expiry change the version. */
+    const bool was_parked_by_attempt = state == MESSAGE_PARKED && slot->version == 0;
+
+    if (slot->failed_ms != 0 || slot->cause == CAUSE_NO_FAILURE) {
+        return slot->failed_ms;
+    }
+    return was_parked_by_attempt || has_certainly_failed(slot) ? slot->since_ms : 0;
+}
+
 static bool has_just_failed(uint32_t level, enum message_state state,
                             const struct slot *slot)
 {
@@ -48,8 +66,7 @@ static bool has_just_failed(uint32_t level, enum message_state state,
     }
     /* The attempt ended below that level. In doubt the job is healthy, so that no command for
      * failed jobs deletes it. */
-    return standing_has_lapsed(slot) ||
-           (slot->failures > 0 && slot->failures >= slot->deliveries);
+    return has_certainly_failed(slot);
 }
 
 enum standing standing_of(uint32_t level, enum message_state state,

@@ -51,6 +51,10 @@ enum standing standing_of(uint32_t level, enum message_state state,
 struct standing_rules standing_rules(uint32_t level, enum message_state state,
                                      const struct slot *slot);
 
+/* When it last failed or was given up; 0 if it has not, or if the time is unknown. A failure below
+ * level 11 counts from the start of its attempt, if that is certainly the last attempt. */
+int64_t standing_failed_ms(enum message_state state, const struct slot *slot);
+
 /* Whether it was scheduled at the end of an attempt, and not by its sender. */
 static inline bool standing_is_between_attempts(const struct slot *slot)
 {
@@ -71,6 +75,12 @@ static inline void standing_set_cause(uint32_t level, struct slot *slot,
     slot->cause = (uint8_t)(level >= LEVEL_STANDINGS ? cause : CAUSE_UNRECORDED);
 }
 
+static inline void standing_set_failed_ms(uint32_t level, struct slot *slot,
+                                          int64_t failed_ms)
+{
+    slot->failed_ms = level >= LEVEL_STANDINGS ? failed_ms : 0;
+}
+
 /* It has left `parked`, or has expired there. Only a job that has failed can have been set aside. */
 static inline void standing_end_set_aside(struct slot *slot)
 {
@@ -83,6 +93,7 @@ static inline void standing_end_set_aside(struct slot *slot)
 static inline void standing_start_anew(struct slot *slot)
 {
     slot->first_position_ms = 0;
+    slot->failed_ms = 0;
     slot->cause = CAUSE_UNRECORDED;
 }
 

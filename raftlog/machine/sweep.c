@@ -12,6 +12,7 @@
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/lease/requeue.h"
+#include "raftlog/machine/lease/returned.h"
 
 /* The walk over a queue: ranges of trees, one after the other. Grouped READY messages
  * stand under the number of the queue with its highest bit set. */
@@ -27,6 +28,7 @@ enum phase {
     PHASE_ACKED,
     PHASE_RETRYING,
     PHASE_CANDIDATES,
+    PHASE_RETURNED,
     PHASES
 };
 
@@ -40,6 +42,7 @@ static const struct {
     [PHASE_HELD] = {TREE_HELD, 0},   [PHASE_GROUP] = {TREE_GROUP, 0},
     [PHASE_ACKED] = {TREE_ACKED, 0}, [PHASE_RETRYING] = {TREE_RETRYING, 0},
     [PHASE_CANDIDATES] = {TREE_HEAD, GROUPED_BIT},
+    [PHASE_RETURNED] = {TREE_RETRYING, GROUPED_BIT},
 };
 
 struct walk {
@@ -147,11 +150,37 @@ static uint32_t remove_message(struct machine *m, struct queue *q, enum store_tr
     return place_sweep(m, q, id, &slot) / 16;
 }
 
+/* A ready message may be older than the indexes of age.h, candidate.h and returned.h. False: nothing
+ * was written, and the message may be purged. */
+static bool add_to_indexes(struct machine *m, struct queue *q, struct slice key,
+                           struct slice value, uint64_t id)
+{
+    const bool is_grouped = (bytes_get_u32(key.data) & GROUPED_BIT) != 0;
+    const bool needs_age = !is_grouped && age_covers(m, bytes_get_u32(key.data + 4));
+    const bool needs_candidate = is_grouped && (q->flags & QUEUE_CANDIDATES_PARTIAL) != 0;
+    const bool needs_returned = (q->flags & QUEUE_RETURNED_INDEXING) != 0;
+    struct slot slot;
+
+    if (!(needs_age || needs_candidate || needs_returned) || !place_slot(m, value, &slot) ||
+        place_is_purged(q, id, &slot)) {
+        return false;
+    }
+    if (needs_returned) {
+        returned_enter(m, q, key, &slot); /* First, because a write invalidates `key`. */
+    }
+    if (needs_age) {
+        age_put(m, q, id, &slot);
+    }
+    if (needs_candidate) {
+        candidate_index(m, q, id, &slot);
+    }
+    return true;
+}
+
 static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase phase,
                               struct slice key, struct slice value)
 {
     uint64_t id = key.len >= 8 ? bytes_get_u64(key.data + key.len - 8) : 0;
-    struct slot slot;
     struct group g;
 
     switch (phase) {
@@ -174,6 +203,7 @@ static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase pha
     case PHASE_HELD:
     case PHASE_RETRYING:
     case PHASE_CANDIDATES:
+    case PHASE_RETURNED:
         if (value.len >= 8 && bytes_get_u64(value.data) != q->floor_id) {
             store_drop(m->store, phases[phase].tree);
         }
@@ -189,19 +219,10 @@ static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase pha
         }
         return 0;
     case PHASE_READY:
-        if (age_covers(m, bytes_get_u32(key.data + 4)) && place_slot(m, value, &slot) &&
-            !place_is_purged(q, id, &slot)) {
-            age_put(m, q, id, &slot); /* it may be from before level 4 */
-            return 0;
-        }
-        return remove_message(m, q, TREE_READY, value, id);
     case PHASE_GROUPED:
-        if ((q->flags & QUEUE_CANDIDATES_PARTIAL) != 0 && place_slot(m, value, &slot) &&
-            !place_is_purged(q, id, &slot)) {
-            candidate_index(m, q, id, &slot);
-            return 0;
-        }
-        return remove_message(m, q, TREE_READY, value, id);
+        return add_to_indexes(m, q, key, value, id)
+                   ? 0
+                   : remove_message(m, q, TREE_READY, value, id);
     case PHASE_ACKED:
         return acked_remove_purged(m, q, value, id);
     default:

@@ -333,7 +333,9 @@ static void make_selection(struct op_failed_entry **entries, uint32_t *count,
 
 #define MAKE_SELECTION(op)                                                             \
     make_selection(&(op)->entries, &(op)->count, &(op)->error_id, &(op)->last_error,   \
-                   &(op)->all, (op)->tag.len + (op)->key.len + (op)->group.len > 0,    \
+                   &(op)->all,                                                         \
+                   (op)->tag.len + (op)->key.len + (op)->group.len > 0 ||              \
+                       (op)->since.set,                                                \
                    (op)->cursor)
 
 /* Leave exactly one of the three. */

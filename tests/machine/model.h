@@ -144,6 +144,7 @@ struct model_message {
     bool is_set_aside;
     bool ttl_has_ended; /* through a gap; it counts only while it has an expiry */
     enum model_last_attempt last_attempt;
+    int64_t failed_ms; /* its last failure from level 11 on; see model_failed_ms */
     int64_t first_position_ms; /* 0 = no retry has changed its position */
     int expiries;       /* of its leases in a row, from level 5 on */
     bool listed;        /* it became scheduled at level 5 or later */
@@ -161,6 +162,7 @@ struct model_message {
         uint32_t queue; /* number of the queue that gave it up; 0 = no such move */
         uint32_t deliveries, failures;
         int64_t at_ms;
+        int64_t failed_ms; /* 0 = unknown */
         bool used_up; /* it had reached max_failures */
         char error[40]; /* by which it is selected */
         uint32_t crashes;

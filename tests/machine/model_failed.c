@@ -14,7 +14,8 @@
     .queue = (op)->queue, .entries = (op)->entries, .count = (op)->count,              \
     .error_id = (op)->error_id, .last_error = (op)->last_error, .all = (op)->all,      \
     .cursor = (op)->cursor, .partial = (op)->partial, .tag = (op)->tag,                \
-    .key = (op)->key, .group = (op)->group
+    .key = (op)->key, .group = (op)->group, .since = (op)->since,                      \
+    .dry_run = (op)->dry_run
 
 static int target_of(const struct model *m, int queue)
 {
@@ -122,6 +123,24 @@ static void draw_entries(struct episode *e, const struct op_request *q, int queu
     }
 }
 
+/* Most of these times are just before, at or just after something that happened to a message. */
+static void draw_since(struct episode *e, struct op_failed_retry *op)
+{
+    const struct model *m = &e->model;
+    int64_t time_ms = 1;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct model_message *msg = &m->messages[i];
+        const int64_t times[] = {msg->failed_ms, msg->since_ms, msg->letters[0].at_ms,
+                                 msg->letters[0].failed_ms};
+        const int64_t drawn_ms = times[below(e, 4)];
+
+        time_ms = drawn_ms != 0 && one_in(e, 2) ? drawn_ms : time_ms;
+    }
+    op->since.set = true;
+    op->since.value = time_ms - 1 + (int64_t)below(e, 3);
+}
+
 static void draw_narrowing(struct episode *e, struct op_failed_retry *op)
 {
     static const char *const keys[] = {"k0", "k1", "k2"};
@@ -135,7 +154,11 @@ static void draw_narrowing(struct episode *e, struct op_failed_retry *op)
     if (one_in(e, 4)) {
         op->group = slice_text(model_groups[1 + below(e, MODEL_TENANT - 1)]);
     }
-    if (op->tag.len + op->key.len + op->group.len > 0 && one_in(e, 2)) {
+    if (e->model.level >= 11 && one_in(e, 2)) {
+        draw_since(e, op);
+    }
+    if ((op->tag.len + op->key.len + op->group.len > 0 || op->since.set) &&
+        one_in(e, 2)) {
         op->all = false;
     }
 }
@@ -189,6 +212,7 @@ void draw_failed(struct episode *e, struct op_request *q)
     if (m->level >= 10 && op.count == 0) {
         draw_narrowing(e, &op);
     }
+    op.dry_run = m->level >= 11 && one_in(e, 6);
     if (q->op == OP_FAILED_RETRY) {
         q->failed_retry = op;
     } else if (q->op == OP_FAILED_DELETE) {
@@ -253,6 +277,10 @@ static bool change(struct model *m, int queue, struct model_message *msg,
 {
     struct op_modify op = {.kind = MODIFY_CANCEL};
 
+    if (op_is_dry_run(q)) {
+        return msg->state != MESSAGE_LEASED &&
+               (q->op != OP_FAILED_RETRY || !model_once_taken(m, queue, msg));
+    }
     if (q->op != OP_RETRYING_CHANGE) {
         return change_dead(m, queue, msg, q->op == OP_FAILED_RETRY);
     }
@@ -263,7 +291,7 @@ static bool change(struct model *m, int queue, struct model_message *msg,
         msg->due_ms = 0;
         msg->version++;
         msg->is_set_aside = m->level >= 11;
-        model_end_attempt(m, msg, true);
+        msg->last_attempt = m->level >= 11 ? ATTEMPT_FAILED : msg->last_attempt;
         model_enter(m, msg, MESSAGE_PARKED);
         return true;
     }
@@ -351,11 +379,16 @@ static bool is_selected(const struct model *m, const struct op_failed_retry *op,
                         const struct model_message *msg, const char *error)
 {
     uint32_t crashes = msg->crashes;
+    int64_t failed_ms = model_failed_ms(msg, msg->state == MESSAGE_PARKED);
 
     for (uint32_t i = 0; i < LIMIT_DEAD_LETTERS; i++) {
-        crashes = error == msg->letters[i].error ? msg->letters[i].crashes : crashes;
+        if (error == msg->letters[i].error) {
+            crashes = msg->letters[i].crashes;
+            failed_ms = msg->letters[i].failed_ms;
+        }
     }
     return error != NULL && has_error(m, op, error, crashes) &&
+           (!op->since.set || (failed_ms != 0 && failed_ms >= op->since.value)) &&
            is_narrowed_to(m, op, msg);
 }
 

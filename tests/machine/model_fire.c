@@ -53,6 +53,9 @@ void model_dead_letter(struct model *m, struct model_message *msg, int to,
         .failures = msg->failures,
         .crashes = msg->crashes,
         .at_ms = m->now_ms,
+        .failed_ms = m->level >= 11           ? model_failed_ms(msg, msg->stranded)
+                     : cause >= MODEL_EXPIRED ? 0
+                                              : m->now_ms,
         .first_received_ms = m->level >= 8 ? msg->first_received_ms : 0,
         .was_held = msg->was_held,
         .used_up = cause == MODEL_USED_UP};
@@ -73,6 +76,9 @@ bool model_give_up(struct model *m, struct model_message *msg, enum model_cause 
 
     q->dead_lettered++;
     msg->due_ms = 0;
+    if (cause < MODEL_EXPIRED) {
+        model_set_failed_ms(m, msg, m->now_ms);
+    }
     if (to < 0 || model_is_full(m, to, msg->bytes) || blocks) {
         msg->stranded = msg->stranded || (m->level >= 4 && to < 0 && !blocks &&
                                           q->config.dead_letter[0] != '\0');

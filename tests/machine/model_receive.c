@@ -152,6 +152,7 @@ void model_lease(struct model *m, struct model_message *msg, int64_t lease)
 {
     struct model_queue *q = &m->queues[msg->queue];
 
+    model_set_failed_ms(m, msg, model_failed_ms(msg, false));
     msg->epoch++;
     msg->deliveries++;
     msg->was_held = true;

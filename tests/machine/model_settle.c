@@ -376,6 +376,7 @@ static bool settle_dead_letter(struct model *m, int queue, struct model_message 
     msg->deliveries = msg->letters[0].deliveries;
     msg->failures = msg->letters[0].failures;
     msg->last_attempt = ATTEMPT_UNRECORDED;
+    model_set_failed_ms(m, msg, msg->letters[0].failed_ms);
     msg->first_received_ms = msg->since_ms = msg->letters[0].at_ms;
     memmove(msg->letters, msg->letters + 1, sizeof msg->letters - sizeof *msg->letters);
     msg->letters[LIMIT_DEAD_LETTERS - 1].queue = 0;

@@ -20,11 +20,31 @@ void model_end_attempt(const struct model *m, struct model_message *msg,
     if (m->level >= 11) {
         msg->last_attempt = has_failed ? ATTEMPT_FAILED : ATTEMPT_NOT_FAILED;
     }
+    if (has_failed) {
+        model_set_failed_ms(m, msg, m->now_ms);
+    }
+}
+
+void model_set_failed_ms(const struct model *m, struct model_message *msg,
+                         int64_t failed_ms)
+{
+    msg->failed_ms = m->level >= 11 ? failed_ms : 0;
+}
+
+int64_t model_failed_ms(const struct model_message *msg, bool is_parked)
+{
+    const bool is_certain = msg->lapsed || (is_parked && msg->version == 0) ||
+                            (msg->failures > 0 && msg->failures >= msg->deliveries);
+
+    return msg->failed_ms == 0 && msg->last_attempt != ATTEMPT_NOT_FAILED && is_certain
+               ? msg->since_ms
+               : msg->failed_ms;
 }
 
 void model_forget_attempt(const struct model *m, struct model_message *msg)
 {
     model_end_attempt(m, msg, false);
+    msg->failed_ms = 0;
 }
 
 enum model_standing model_standing(const struct model *m,

@@ -14,6 +14,11 @@ void model_end_attempt(const struct model *m, struct model_message *msg,
                        bool has_failed);
 /* The job was replaced, or its counts start again. */
 void model_forget_attempt(const struct model *m, struct model_message *msg);
+/* The time that `since` selects by, as "Select by time" in docs/troubleshooting.md has it; 0 if it
+ * is unknown. */
+int64_t model_failed_ms(const struct model_message *msg, bool is_parked);
+void model_set_failed_ms(const struct model *m, struct model_message *msg,
+                         int64_t failed_ms);
 bool model_last_attempt_failed(const struct model *m, const struct model_message *msg);
 
 /* The message has left its place and is about to become ready. If it is a retry, it goes behind

@@ -514,6 +514,11 @@ if [ "$level" -ge 2 ]; then
     if [ "$level" -ge 11 ]; then
         # An ensure that has changed an attribute.
         for limit in 3 5; do hf queue ensure ensured max_failures=$limit; done
+        # The times of two failures, and the index of the one whose retry is due.
+        hf queue create recent
+        for i in 1 2; do hf send recent "$i" --tag "t$i"; done
+        for _ in 1 2; do hf fail recent "$(take recent)" --delay 300d; done
+        hf failed retry recent --retrying --since 1h --tag t1
     fi
     if [ "$level" -ge 9 ]; then
         # A topic that remembers the dedup id of a publish.

@@ -140,6 +140,8 @@
     {OP_FAILED_RETRY, 5, "tag={}", ""}, \
     {OP_FAILED_RETRY, 41, "key={}", ""}, \
     {OP_FAILED_RETRY, 7, "group={}", ""}, \
+    {OP_FAILED_RETRY, 411, "since={}", ""}, \
+    {OP_FAILED_RETRY, 147, "dry_run", ""}, \
     {OP_FAILED_DELETE, 2, "messages{}", ""}, \
     {OP_FAILED_DELETE, 498, "all", ""}, \
     {OP_FAILED_DELETE, 494, "by_error", ""}, \
@@ -149,6 +151,8 @@
     {OP_FAILED_DELETE, 5, "tag={}", ""}, \
     {OP_FAILED_DELETE, 41, "key={}", ""}, \
     {OP_FAILED_DELETE, 7, "group={}", ""}, \
+    {OP_FAILED_DELETE, 411, "since={}", ""}, \
+    {OP_FAILED_DELETE, 147, "dry_run", ""}, \
     {OP_FREEZE, 1, "queue", ""}, \
     {OP_FREEZE, 45, "topic", ""}, \
     {OP_FREEZE, 643, "feature", ""}, \
@@ -170,6 +174,8 @@
     {OP_RETRYING_CHANGE, 5, "tag={}", ""}, \
     {OP_RETRYING_CHANGE, 41, "key={}", ""}, \
     {OP_RETRYING_CHANGE, 7, "group={}", ""}, \
+    {OP_RETRYING_CHANGE, 411, "since={}", ""}, \
+    {OP_RETRYING_CHANGE, 147, "dry_run", ""}, \
     {OP_RECUR_RUN, 41, "{}", ""}, \
     {OP_RECOVER, 181, "hash", ""}, \
     {OP_RECOVER, 15, "epoch={}", ""}, \

@@ -153,7 +153,7 @@ static uint32_t weigh(struct dispatch *d, struct slice message, enum share_growt
     if (request.op == OP_TOPIC_RECALL) {
         return share_weight(LIMIT_BATCH, fields.len);
     }
-    if (!op_is_logged(request.op) || op_polls(request.op)) {
+    if (!op_is_logged(request.op) || op_polls(request.op) || op_is_dry_run(&request)) {
         return 0;
     }
     if (machine_check(m, &request, &error) != HF_OK) {
@@ -511,7 +511,7 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     if (request->op == OP_RECEIVE || request->op == OP_SUBSCRIBE) {
         usage_ask(&s->usage, request, raftlog_now_ms(d->log));
     }
-    if (op_is_read(request->op)) {
+    if (op_is_read(request->op) || op_is_dry_run(request)) {
         read_answer(d, s, request, fields, start_ns);
         return;
     }

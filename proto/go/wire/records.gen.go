@@ -4949,6 +4949,8 @@ type FailedListRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
+	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
+	Since time.Time
 }
 
 func (r *FailedListRequest) encode(e *encoder) {
@@ -4991,6 +4993,10 @@ func (r *FailedListRequest) encode(e *encoder) {
 		e.field(&m, 7)
 		e.text(r.Group)
 	}
+	if !r.Since.IsZero() {
+		e.field(&m, 411)
+		e.time(r.Since)
+	}
 	e.endRecord(m)
 }
 
@@ -5017,6 +5023,8 @@ func (r *FailedListRequest) decode(d *decoder) {
 			r.Key = d.text()
 		case 7:
 			r.Group = d.text()
+		case 411:
+			r.Since = d.time()
 		default:
 			d.skip()
 		}
@@ -5069,6 +5077,10 @@ type FailedRetryRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
+	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
+	Since time.Time
+	// DryRun: only count the messages. The request is answered as a read, and changes nothing.
+	DryRun bool
 }
 
 func (r *FailedRetryRequest) encode(e *encoder) {
@@ -5111,6 +5123,14 @@ func (r *FailedRetryRequest) encode(e *encoder) {
 		e.field(&m, 7)
 		e.text(r.Group)
 	}
+	if !r.Since.IsZero() {
+		e.field(&m, 411)
+		e.time(r.Since)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
+	}
 	e.endRecord(m)
 }
 
@@ -5137,6 +5157,10 @@ func (r *FailedRetryRequest) decode(d *decoder) {
 			r.Key = d.text()
 		case 7:
 			r.Group = d.text()
+		case 411:
+			r.Since = d.time()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -5165,6 +5189,10 @@ type FailedDeleteRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
+	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
+	Since time.Time
+	// DryRun: only count the messages. The request is answered as a read, and changes nothing.
+	DryRun bool
 }
 
 func (r *FailedDeleteRequest) encode(e *encoder) {
@@ -5207,6 +5235,14 @@ func (r *FailedDeleteRequest) encode(e *encoder) {
 		e.field(&m, 7)
 		e.text(r.Group)
 	}
+	if !r.Since.IsZero() {
+		e.field(&m, 411)
+		e.time(r.Since)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
+	}
 	e.endRecord(m)
 }
 
@@ -5233,6 +5269,10 @@ func (r *FailedDeleteRequest) decode(d *decoder) {
 			r.Key = d.text()
 		case 7:
 			r.Group = d.text()
+		case 411:
+			r.Since = d.time()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -5398,6 +5438,8 @@ type RetryingListRequest struct {
 	// IncludeReady: then also the ready messages that have failed, as always from cluster level 11 on. One that
 	// becomes ready between two pages may be listed twice.
 	IncludeReady bool
+	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
+	Since time.Time
 }
 
 func (r *RetryingListRequest) encode(e *encoder) {
@@ -5444,6 +5486,10 @@ func (r *RetryingListRequest) encode(e *encoder) {
 		e.field(&m, 126)
 		e.bool(r.IncludeReady)
 	}
+	if !r.Since.IsZero() {
+		e.field(&m, 411)
+		e.time(r.Since)
+	}
 	e.endRecord(m)
 }
 
@@ -5472,6 +5518,8 @@ func (r *RetryingListRequest) decode(d *decoder) {
 			r.Group = d.text()
 		case 126:
 			r.IncludeReady = d.bool()
+		case 411:
+			r.Since = d.time()
 		default:
 			d.skip()
 		}
@@ -5505,6 +5553,10 @@ type RetryingChangeRequest struct {
 	// IncludeReady: park only: also the ready messages that have failed. From cluster level 11 on, a park or delete
 	// always takes those.
 	IncludeReady bool
+	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
+	Since time.Time
+	// DryRun: only count the messages. The request is answered as a read, and changes nothing.
+	DryRun bool
 }
 
 func (r *RetryingChangeRequest) encode(e *encoder) {
@@ -5553,6 +5605,14 @@ func (r *RetryingChangeRequest) encode(e *encoder) {
 		e.field(&m, 126)
 		e.bool(r.IncludeReady)
 	}
+	if !r.Since.IsZero() {
+		e.field(&m, 411)
+		e.time(r.Since)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
+	}
 	e.endRecord(m)
 }
 
@@ -5583,6 +5643,10 @@ func (r *RetryingChangeRequest) decode(d *decoder) {
 			r.Group = d.text()
 		case 126:
 			r.IncludeReady = d.bool()
+		case 411:
+			r.Since = d.time()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -11530,8 +11594,8 @@ type ErrorCount struct {
 	LastError string
 	// Count: number of messages with this error.
 	Count uint64
-	// FailedAt: Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last
-	// delivery.
+	// FailedAt: Unix ms of the latest one; a message without a known failure counts from when it became a dead
+	// letter.
 	FailedAt time.Time
 	// FirstFailedAt: Unix ms of the earliest one; a message that has failed several times counts from its first
 	// delivery. 0 or absent = unknown.
@@ -11632,7 +11696,8 @@ func (r *FailedListReply) decode(d *decoder) {
 
 // FailedReply is the protocol's record failed_reply.
 type FailedReply struct {
-	// Count: number of messages retried, parked or deleted.
+	// Count: number of messages retried, parked or deleted. With dry_run, how many would be if the queue has room
+	// for them.
 	Count uint64
 	// Skipped: number of selected messages that were not.
 	Skipped uint64

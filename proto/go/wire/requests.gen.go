@@ -1613,7 +1613,7 @@ func (r *FailedRetryRequest) Op() Op {
 
 // Repeatable implements [Request].
 func (r *FailedRetryRequest) Repeatable() bool {
-	return false
+	return r.DryRun
 }
 
 // ReadOnly implements [Request].
@@ -1628,7 +1628,7 @@ func (r *FailedDeleteRequest) Op() Op {
 
 // Repeatable implements [Request].
 func (r *FailedDeleteRequest) Repeatable() bool {
-	return false
+	return r.DryRun
 }
 
 // ReadOnly implements [Request].
@@ -1703,7 +1703,7 @@ func (r *RetryingChangeRequest) Op() Op {
 
 // Repeatable implements [Request].
 func (r *RetryingChangeRequest) Repeatable() bool {
-	return false
+	return r.DryRun
 }
 
 // ReadOnly implements [Request].

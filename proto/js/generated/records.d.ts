@@ -1264,6 +1264,8 @@ export interface FailedListInput {
   key?: string;
   /** only those of this group */
   group?: string;
+  /** Unix ms: only those whose last failure is known, and was at or after this time */
+  since?: Date;
 }
 
 export interface FailedEntryInput {
@@ -1292,6 +1294,10 @@ export interface FailedRetryInput {
   key?: string;
   /** only those of this group */
   group?: string;
+  /** Unix ms: only those whose last failure is known, and was at or after this time */
+  since?: Date;
+  /** only count the messages. The request is answered as a read, and changes nothing */
+  dryRun?: boolean;
 }
 
 export interface FailedDeleteInput {
@@ -1315,6 +1321,10 @@ export interface FailedDeleteInput {
   key?: string;
   /** only those of this group */
   group?: string;
+  /** Unix ms: only those whose last failure is known, and was at or after this time */
+  since?: Date;
+  /** only count the messages. The request is answered as a read, and changes nothing */
+  dryRun?: boolean;
 }
 
 export interface FreezeInput {
@@ -1372,6 +1382,8 @@ export interface RetryingListInput {
    * between two pages may be listed twice
    */
   includeReady?: boolean;
+  /** Unix ms: only those whose last failure is known, and was at or after this time */
+  since?: Date;
 }
 
 export interface RetryingChangeInput {
@@ -1402,6 +1414,10 @@ export interface RetryingChangeInput {
    * those
    */
   includeReady?: boolean;
+  /** Unix ms: only those whose last failure is known, and was at or after this time */
+  since?: Date;
+  /** only count the messages. The request is answered as a read, and changes nothing */
+  dryRun?: boolean;
 }
 
 export interface RecurRunInput {
@@ -2849,7 +2865,7 @@ export interface ErrorCount {
   lastError: string;
   /** number of messages with this error */
   count: number;
-  /** Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery */
+  /** Unix ms of the latest one; a message without a known failure counts from when it became a dead letter */
   failedAt?: Date;
   /**
    * Unix ms of the earliest one; a message that has failed several times counts from its first delivery. 0 or
@@ -2868,7 +2884,10 @@ export interface FailedListReply {
 }
 
 export interface FailedReply {
-  /** number of messages retried, parked or deleted */
+  /**
+   * number of messages retried, parked or deleted. With `dry_run`, how many would be if the queue has room for
+   * them
+   */
   count: number;
   /** number of selected messages that were not */
   skipped: number;
@@ -3506,10 +3525,10 @@ export interface Ops {
   failedList(request: FailedListInput): Promise<FailedListReply>;
   /**
    * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
-   * Select them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key` and `group` select by
-   * themselves, or narrow any of these but `entries`. A message stays where it is if a consumer holds it, if the
-   * queue rejects it, or if another message holds its dedup id under `until_done`. While the response has a
-   * `cursor`, repeat the request with it.
+   * Select them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key`, `group` and `since`
+   * select by themselves, or narrow any of these but `entries`. A message stays where it is if a consumer holds
+   * it, if the queue rejects it, or if another message holds its dedup id under `until_done`. While the response
+   * has a `cursor`, repeat the request with it.
    */
   failedRetry(request: FailedRetryInput): Promise<FailedReply>;
   /**

@@ -858,6 +858,7 @@ const failedListRecord = {
   tag: { number: 5, type: "text" },
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
+  since: { number: 411, type: "time" },
 };
 
 /** @type {Table} */
@@ -877,6 +878,8 @@ const failedRetryRecord = {
   tag: { number: 5, type: "text" },
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
+  since: { number: 411, type: "time" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -891,6 +894,8 @@ const failedDeleteRecord = {
   tag: { number: 5, type: "text" },
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
+  since: { number: 411, type: "time" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -928,6 +933,7 @@ const retryingListRecord = {
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
   includeReady: { number: 126, type: "bool" },
+  since: { number: 411, type: "time" },
 };
 
 /** @type {Table} */
@@ -944,6 +950,8 @@ const retryingChangeRecord = {
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
   includeReady: { number: 126, type: "bool" },
+  since: { number: 411, type: "time" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -3417,14 +3425,14 @@ const Op = {
     readOnly: false,
     request: failedRetryRecord,
     reply: failedReplyRecord,
-    mayRepeat: () => false,
+    mayRepeat: (/** @type {Fields} */ fields) => present(fields.dryRun),
   },
   FAILED_DELETE: {
     number: 96,
     readOnly: false,
     request: failedDeleteRecord,
     reply: failedReplyRecord,
-    mayRepeat: () => false,
+    mayRepeat: (/** @type {Fields} */ fields) => present(fields.dryRun),
   },
   FREEZE: {
     number: 97,
@@ -3459,7 +3467,7 @@ const Op = {
     readOnly: false,
     request: retryingChangeRecord,
     reply: failedReplyRecord,
-    mayRepeat: () => false,
+    mayRepeat: (/** @type {Fields} */ fields) => present(fields.dryRun),
   },
   RECUR_RUN: {
     number: 102,

@@ -1915,6 +1915,7 @@ def failed_list(
     tag: str | None = None,
     key: str | None = None,
     group: str | None = None,
+    since: datetime | None = None,
 ) -> Plan[records.FailedListReply]:
     """List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in its
     dead-letter queue that came from it. Errors are grouped by the line that names the exception, without the numbers,
@@ -1940,6 +1941,8 @@ def failed_list(
         fields[41] = key
     if group is not None:
         fields[7] = group
+    if since is not None:
+        fields[411] = unix_ms(since)
     return records.FailedListReply.decode((yield Request(Op.FAILED_LIST, fields)).fields)
 
 
@@ -1957,9 +1960,11 @@ def failed_retry(
     tag: str | None = None,
     key: str | None = None,
     group: str | None = None,
+    since: datetime | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[records.FailedReply]:
     """Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
-    Select them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key` and `group` select by
+    Select them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key`, `group` and `since` select by
     themselves, or narrow any of these but `entries`. A message stays where it is if a consumer holds it, if the queue
     rejects it, or if another message holds its dedup id under `until_done`. While the response has a `cursor`, repeat
     the request with it."""
@@ -1983,6 +1988,10 @@ def failed_retry(
         fields[41] = key
     if group is not None:
         fields[7] = group
+    if since is not None:
+        fields[411] = unix_ms(since)
+    if dry_run is not None:
+        fields[147] = dry_run
     return records.FailedReply.decode((yield Request(Op.FAILED_RETRY, fields)).fields)
 
 
@@ -2000,6 +2009,8 @@ def failed_delete(
     tag: str | None = None,
     key: str | None = None,
     group: str | None = None,
+    since: datetime | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[records.FailedReply]:
     """Delete dead letters of a queue. They are selected as for FAILED_RETRY. A message that a consumer holds is kept.
     While the response has a `cursor`, repeat the request with it."""
@@ -2023,6 +2034,10 @@ def failed_delete(
         fields[41] = key
     if group is not None:
         fields[7] = group
+    if since is not None:
+        fields[411] = unix_ms(since)
+    if dry_run is not None:
+        fields[147] = dry_run
     return records.FailedReply.decode((yield Request(Op.FAILED_DELETE, fields)).fields)
 
 
@@ -2107,6 +2122,7 @@ def retrying_list(
     key: str | None = None,
     group: str | None = None,
     include_ready: bool | None = None,
+    since: datetime | None = None,
 ) -> Plan[records.FailedListReply]:
     """List the messages that wait for a retry, or count them by error. Errors are grouped, and pages are limited, as
     for FAILED_LIST."""
@@ -2132,6 +2148,8 @@ def retrying_list(
         fields[7] = group
     if include_ready is not None:
         fields[126] = include_ready
+    if since is not None:
+        fields[411] = unix_ms(since)
     return records.FailedListReply.decode((yield Request(Op.RETRYING_LIST, fields)).fields)
 
 
@@ -2151,6 +2169,8 @@ def retrying_change(
     key: str | None = None,
     group: str | None = None,
     include_ready: bool | None = None,
+    since: datetime | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[records.FailedReply]:
     """Retry now, park or delete messages that wait for a retry. They are selected as for FAILED_RETRY. A message that
     is retried now keeps its counters. One that is parked stays in its queue as a dead letter, until FAILED_RETRY or
@@ -2178,6 +2198,10 @@ def retrying_change(
         fields[7] = group
     if include_ready is not None:
         fields[126] = include_ready
+    if since is not None:
+        fields[411] = unix_ms(since)
+    if dry_run is not None:
+        fields[147] = dry_run
     return records.FailedReply.decode((yield Request(Op.RETRYING_CHANGE, fields)).fields)
 
 

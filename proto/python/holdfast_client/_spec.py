@@ -621,6 +621,12 @@ def may_repeat(op: int, fields: Fields) -> bool:
         return bool(fields.get(Field.SESSION))
     if op == Op.TOPIC_MODIFY:
         return fields.get(Field.KIND) in {1} or fields.get(Field.KIND) in {2} and not fields.get(Field.IF_VERSION)
+    if op == Op.FAILED_RETRY:
+        return bool(fields.get(Field.DRY_RUN))
+    if op == Op.FAILED_DELETE:
+        return bool(fields.get(Field.DRY_RUN))
+    if op == Op.RETRYING_CHANGE:
+        return bool(fields.get(Field.DRY_RUN))
     return op in REPEATABLE
 
 

@@ -2850,7 +2850,7 @@ class ErrorCount:
     count: int
     """number of messages with this error"""
     failed_at: datetime | None
-    """Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery"""
+    """Unix ms of the latest one; a message without a known failure counts from when it became a dead letter"""
     first_failed_at: datetime | None
     """Unix ms of the earliest one; a message that has failed several times counts from its first delivery. 0 or absent
     = unknown"""
@@ -2888,7 +2888,8 @@ class FailedListReply:
 @dataclass(slots=True, kw_only=True)
 class FailedReply:
     count: int
-    """number of messages retried, parked or deleted"""
+    """number of messages retried, parked or deleted. With `dry_run`, how many would be if the queue has room for
+    them"""
     skipped: int
     """number of selected messages that were not"""
     explanation: str

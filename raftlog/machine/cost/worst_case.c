@@ -36,9 +36,10 @@ static const struct cost one_deletion = {.reads = 2, .writes = 1};
 /* Move or remove one message. It has 8 keys, a tag, a ttl, a group with a rate limit, an error of
  * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. Its queue
  * keeps a history, which notes its attempts, and then records it under each key. It is a part of
- * a bundle, which counts it anew. Its group has no order, and wakes candidates when it opens. */
+ * a bundle, which counts it anew. Its group has no order, and wakes candidates when it opens.
+ * It enters or leaves the index of returned.h. */
 static const struct cost message_change = {
-    .reads = 168, .writes = 102, .written_bytes = 22 * KIB, .memory_bytes = 512};
+    .reads = 170, .writes = 106, .written_bytes = 22 * KIB, .memory_bytes = 512};
 
 /* Enter a new message or copy into its indexes, without its body. */
 static const struct cost message_entry = {
@@ -75,7 +76,7 @@ static const struct cost subscription_load = {
 /* What a transaction adds to the change of a message: notes of the old records, which include the
  * history and a short body, and writing them back after a refusal. */
 static const struct cost message_undo = {
-    .reads = 168, .writes = 102, .written_bytes = 37 * KIB, .memory_bytes = 42 * KIB};
+    .reads = 170, .writes = 106, .written_bytes = 37 * KIB, .memory_bytes = 42 * KIB};
 
 static struct cost times(const struct cost *each, uint64_t count)
 {
@@ -894,7 +895,8 @@ struct cost worst_case_of_fire(uint32_t limit, uint32_t queues)
 /* GRACE and LEVEL write one small record. LEVEL also visits every queue, but only in memory. */
 struct cost worst_case_of_setting(void)
 {
-    return (struct cost){.writes = 1, .written_bytes = 1 + SEEN_TIME_GAPS * SEEN_TIME_GAP_BYTES};
+    return (struct cost){.writes = 1,
+                         .written_bytes = 1 + SEEN_TIME_GAPS * SEEN_TIME_GAP_BYTES};
 }
 
 /* The most work that one unit of a command's allowance pays for: a change of one message and a

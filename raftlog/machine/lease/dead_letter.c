@@ -13,6 +13,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/lease/group_select.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/standing.h"
 
@@ -21,7 +22,7 @@
 #define DEAD_KEY_BYTES 12u
 #define HEAD_BYTES     24u
 #define RECORD_BYTES_MAX                                                               \
-    (HEAD_BYTES + 4u + LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_ERROR + 8u)
+    (HEAD_BYTES + 4u + LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_ERROR + 16u)
 /* Queues behind one another that a check follows; a longer way is refused. */
 #define CHAIN_MAX LIMIT_DEAD_LETTER_CHAIN
 
@@ -141,10 +142,21 @@ static bool next_of(struct machine *m, uint64_t id, struct slice *key,
            bytes_get_u64(key->data) == id;
 }
 
+/* The time of the last failure, for a record that does not store it. */
+static int64_t implied_failed_ms(enum dead_reason reason, int64_t at_ms)
+{
+    return reason == DEAD_EXPIRED || reason == DEAD_DISPLACED ? 0 : at_ms;
+}
+
 static void remember(struct machine *m, const struct queue *q, uint64_t id,
                      struct slot *slot, enum dead_reason reason)
 {
     BLAME(m, q->number);
+    /* A stranded message moves from `parked`. */
+    const int64_t failed_ms = standing_failed_ms(
+        (slot->flags & SLOT_STRANDED) != 0 ? MESSAGE_PARKED : MESSAGE_READY, slot);
+    const bool stores_failure = m->level >= LEVEL_STANDINGS &&
+                                failed_ms != implied_failed_ms(reason, m->now_ms);
     uint8_t at[RECORD_BYTES_MAX] = {1, (uint8_t)reason, slot->crashes};
     uint8_t *p = at + HEAD_BYTES;
     uint8_t key[DEAD_KEY_BYTES];
@@ -177,8 +189,13 @@ static void remember(struct machine *m, const struct queue *q, uint64_t id,
     bytes_put_u16(p, slot->error_len);
     memcpy(p + 2, slot->error, slot->error_len);
     p += 2 + slot->error_len;
-    if (m->level >= LEVEL_FIRST_RECEIVE_KEPT && slot->first_received_ms != 0) {
+    if (stores_failure ||
+        (m->level >= LEVEL_FIRST_RECEIVE_KEPT && slot->first_received_ms != 0)) {
         bytes_put_i64(p, slot->first_received_ms);
+        p += 8;
+    }
+    if (stores_failure) {
+        bytes_put_i64(p, failed_ms);
         p += 8;
     }
     charge_change_slot(m, slot, CHARGE_RECORD_BYTES + (p - at));
@@ -218,8 +235,10 @@ int dead_letter_decode(struct slice value, struct dead_letter *out)
         !cut_text(&rest, 2, &len) || !cut_text(&rest, bytes_get_u16(len.data), &out->error)) {
         return HF_E_CORRUPT;
     }
-    out->first_received_ms = rest.len == 8 ? bytes_get_i64(rest.data) : 0;
-    return rest.len == 0 || rest.len == 8 ? HF_OK : HF_E_CORRUPT;
+    out->first_received_ms = rest.len >= 8 ? bytes_get_i64(rest.data) : 0;
+    out->failed_ms = rest.len == 16 ? bytes_get_i64(rest.data + 8)
+                                    : implied_failed_ms(out->reason, out->at_ms);
+    return rest.len == 0 || rest.len == 8 || rest.len == 16 ? HF_OK : HF_E_CORRUPT;
 }
 
 uint32_t dead_letter_list(struct machine *m, uint64_t id,
@@ -373,6 +392,7 @@ void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
 {
     CHECK(q != to);
     CHECK(queue_has_room(to, 1, slot->bytes));
+    group_select_note_first_epoch(m, slot);
     counter_renew(m, &slot->epoch); /* receipts from before are of another life */
     if (m->level >= 4) {
         slot->redriven_ms = m->now_ms;
@@ -424,6 +444,7 @@ void dead_letter_undo(struct machine *m, struct queue *from, struct queue *q,
     /* The original times are lost with the move. */
     slot->first_received_ms = last.at_ms;
     slot->since_ms = last.at_ms;
+    standing_set_failed_ms(m->level, slot, last.failed_ms);
     q->bytes += slot->bytes;
     gone_moved(m, id, q->number);
 }
@@ -436,6 +457,7 @@ void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,
     CHECK(q != to);
     CHECK(queue_has_room(to, 1, slot->bytes));
     leave(m, q, to, id, slot, DEAD_NOT);
+    group_select_note_first_epoch(m, slot);
     counter_renew(m, &slot->epoch);
     slot->arrival = m->next_id++;
     standing_forget_lapse(slot);

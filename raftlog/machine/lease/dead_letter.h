@@ -14,7 +14,9 @@
  *     8  i64 when    16  u32 failures    20  u32 deliveries
  *    24  u8 length of that queue's name, bytes; u8 length of the consumer who held it
  *        last, bytes; u16 length of the last error, bytes
- * From level 8 on, i64 follows if the message was delivered in that queue: its first receive. */
+ * From level 8 on, i64 follows if the message was delivered in that queue: its first receive.
+ * From level 11 on, a second i64 follows if `failed_ms` is not what `when` and the reason imply. The
+ * first is then present too, and may be 0. */
 #ifndef HF_RAFTLOG_DEAD_LETTER_H
 #define HF_RAFTLOG_DEAD_LETTER_H
 
@@ -41,6 +43,8 @@ struct dead_letter {
     enum dead_reason reason;
     uint32_t queue; /* where it came from, which may be deleted since */
     int64_t at_ms;
+    /* Its last failure in that queue; 0 = none, or unknown. It can be long before the move. */
+    int64_t failed_ms;
     int64_t first_received_ms; /* in that queue; 0 = never, or unknown */
     uint32_t failures;
     uint32_t deliveries;

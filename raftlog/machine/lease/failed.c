@@ -7,6 +7,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
@@ -154,7 +155,7 @@ static bool passes(const struct failed_walk *w, const struct failed *f)
 {
     const struct failed_filter *filter = &w->filter;
 
-    return has_error(w, f) &&
+    return f->failed_ms >= filter->since_ms && has_error(w, f) &&
            (filter->tag.len == 0 || has_field(w->m, f->id, FIELD_TAG, filter->tag)) &&
            (filter->key.len == 0 || has_key(w->m, f, filter->key)) &&
            (filter->group.len == 0 || has_group(w->m, f, filter->group));
@@ -164,7 +165,8 @@ static bool passes(const struct failed_walk *w, const struct failed *f)
 static void note_counts(struct failed *f, uint32_t failures, uint32_t crashes,
                         int64_t first_received_ms)
 {
-    f->first_ms = failures > 1 && first_received_ms != 0 ? first_received_ms : f->at_ms;
+    f->first_ms =
+        failures > 1 && first_received_ms != 0 ? first_received_ms : failed_shown_ms(f);
     f->has_crashed = crashes > 0 && slice_equal(f->error, slice_text("lease_expired"));
 }
 
@@ -192,6 +194,7 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
 
     if (f->holder == q) {
         f->error = slice_of(f->slot.error, f->slot.error_len);
+        f->failed_ms = standing_failed_ms(f->place.state, &f->slot);
         f->at_ms = MAX(f->slot.since_ms, slot_first_position_ms(&f->slot));
         note_counts(f, f->slot.failures, f->slot.crashes, f->slot.first_received_ms);
         return is_in_set(m, set, f);
@@ -203,6 +206,7 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
     f->error = letter.reason == DEAD_EXPIRED || letter.reason == DEAD_DISPLACED
                    ? slice_text(dead_reason_name(letter.reason))
                    : letter.error;
+    f->failed_ms = letter.failed_ms;
     f->at_ms = letter.at_ms;
     note_counts(f, letter.failures, letter.crashes, letter.first_received_ms);
     return true;
@@ -311,6 +315,8 @@ void failed_ranges(struct machine *m, struct queue *q, enum failed_set set,
 
         if (w.phase == PHASE_RETRYING) {
             place_ranges_add(out, q, TREE_RETRYING, retrying_key_of_due(room, from));
+        } else if (w.phase > PHASE_RETRYING) {
+            returned_add_range(q, RETURNED_RETRIES, from, out);
         } else {
             place_ranges_add(out, holder_of(&w), place_tree(phases[w.phase].state),
                              from);
@@ -330,10 +336,13 @@ static bool seek(const struct failed_walk *w, struct slice *key, struct slice *v
 {
     const struct slice from = slice_of(w->key, w->key_len);
 
+    if (w->phase < PHASE_RETRYING) {
+        return store_seek(w->m->store, place_tree(phases[w->phase].state), from, key,
+                          value);
+    }
     return w->phase == PHASE_RETRYING
                ? retrying_seek(w->m, w->q, from, key, value)
-               : store_seek(w->m->store, place_tree(phases[w->phase].state), from, key,
-                            value);
+               : returned_seek(w->m, w->q, RETURNED_RETRIES, from, key, value);
 }
 
 /* A message that this walk has retried may fail again, and must not be met a second time. */

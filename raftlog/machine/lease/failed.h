@@ -6,7 +6,7 @@
  *
  * The same walk can visit the messages that wait for a retry instead, along their index
  * (retrying.h). They are listed and selected by their errors just as dead letters are. A retry
- * that is due has left that index, so it is searched for among all ready messages.
+ * that is due has left that index, and is found through that of returned.h.
  *
  * Cursor: u8 phase, u32 number of the dead-letter queue (0 = none), u64 `began` of the walk, then
  * the key of the next entry. */
@@ -31,11 +31,20 @@ struct failed {
     struct place place;
     /* The last error. It is borrowed from the store or from `slot` until the next write. */
     struct slice error;
+    int64_t
+        failed_ms; /* Its last failure; 0 = none, or unknown (standing_failed_ms). */
+    /* When it moved to the dead-letter queue. If it has not moved, its last delivery or its position. */
     int64_t at_ms;
     int64_t
         first_ms; /* When it began to fail. Only its last error is known, so this is a guess. */
     bool has_crashed; /* Its error is that of a crash (suspect.h). */
 };
+
+/* The time that lists show as its latest failure. */
+static inline int64_t failed_shown_ms(const struct failed *f)
+{
+    return f->failed_ms != 0 ? f->failed_ms : f->at_ms;
+}
 
 /* How many messages one request for a list visits at most. */
 uint32_t failed_list_visits(struct failed_filter filter);
@@ -89,8 +98,7 @@ bool failed_walk_has_ended(const struct failed_walk *w);
 bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
                         struct slice *out);
 
-/* List the index ranges that a walk from this cursor will read, so that they can be preloaded.
- * A range in TREE_RETRYING can only be the first. */
+/* List the index ranges that a walk from this cursor will read, so that they can be preloaded. */
 void failed_ranges(struct machine *m, struct queue *q, enum failed_set set,
                    struct slice cursor, struct place_ranges *out);
 

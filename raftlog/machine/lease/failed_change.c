@@ -2,7 +2,9 @@
  *
  * A parked message is retried as by a kick, and one in the dead-letter queue as by a redrive.
  * Either leaves its place and enters the next within one command, so it is never lost or
- * doubled. A message that waits for a retry is fired or cancelled as by MODIFY. */
+ * doubled. A message that waits for a retry is fired or cancelled as by MODIFY.
+ *
+ * A dry run takes the same steps, but is a read. */
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/history/ending.h"
@@ -17,6 +19,11 @@
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/standing.h"
 
+#define ID_IS_TAKEN "another message in the queue has the same dedup id"
+
+/* Change the message under the cursor. Returns NULL, or why it was skipped. */
+typedef const char *change_fn(struct machine *m, struct queue *q, struct failed *f);
+
 /* The fields that the three commands have in common. */
 struct selection {
     enum failed_set set;
@@ -25,14 +32,12 @@ struct selection {
     uint32_t count;
     struct failed_filter filter;
     struct slice cursor;
+    bool dry_run;
 };
 
 #define SELECTION_OF(set, op)                                                          \
     (&(struct selection){(set), (op)->queue, (op)->entries, (op)->count,               \
-                         FAILED_FILTER_OF(op), (op)->cursor})
-
-/* Change the message under the cursor. Returns NULL, or why it was skipped. */
-typedef const char *change_fn(struct machine *m, struct queue *q, struct failed *f);
+                         FAILED_FILTER_OF(op), (op)->cursor, (op)->dry_run})
 
 /* The failed messages of a group must return in order, whether they were parked or moved to the
  * dead-letter queue. Normally each takes its old position. But retention counts from the position,
@@ -73,7 +78,7 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
     enum admission answer;
 
     if (once_is_taken(m, q, f->id)) {
-        return "another message in the queue has the same dedup id";
+        return ID_IS_TAKEN;
     }
     if (f->holder == q) {
         if (position_ms != f->slot.position_ms) {
@@ -146,45 +151,56 @@ static void skip(struct op_failed_reply *reply, const char *why)
     reply->explanation = slice_text(why);
 }
 
-static void change_one(struct machine *m, struct queue *q, struct failed *f,
-                       change_fn *change, struct op_failed_reply *reply)
+/* What `change` would return, as far as that does not depend on the changes before it. */
+static const char *predict(struct machine *m, struct queue *q, const struct failed *f,
+                           change_fn *change)
 {
+    return change == retry && once_is_taken(m, q, f->id) ? ID_IS_TAKEN : NULL;
+}
+
+static void change_one(struct failed_walk *w, struct failed *f, change_fn *change,
+                       bool dry_run, struct op_failed_reply *reply)
+{
+    struct machine *m = w->m;
     const char *why = f->place.state == MESSAGE_LEASED
                           ? "a consumer of the dead-letter queue holds it"
-                          : change(m, q, f);
+                      : dry_run ? predict(m, w->q, f, change)
+                                : change(m, w->q, f);
 
     if (why != NULL) {
         skip(reply, why);
         return;
     }
     reply->count++;
-    m->chain = machine_mix(m->chain, f->id);
+    if (!dry_run) {
+        m->chain = machine_mix(m->chain, f->id);
+    }
 }
 
 static int open_walk(struct machine *m, const struct selection *s,
-                     struct failed_walk *w, struct op_error *error)
+                     struct failed_walk *w, struct arena *arena, struct op_error *error)
 {
     struct queue *q = queue_find(&m->queues, s->queue);
 
     if (q == NULL) {
-        (void)refuse_queue(&m->arena, error, s->queue);
+        (void)refuse_queue(arena, error, s->queue);
         return HF_E_QUEUE_NOT_FOUND;
     }
-    return failed_walk_open(w, m, q, s->set, s->cursor, &m->arena, error);
+    return failed_walk_open(w, m, q, s->set, s->cursor, arena, error);
 }
 
 static void change_all(struct machine *m, const struct selection *s, change_fn *change,
-                       struct op_reply *reply)
+                       struct arena *arena, struct op_reply *reply)
 {
     struct failed_walk w;
     struct failed f;
 
-    if (open_walk(m, s, &w, &reply->error) != HF_OK) {
+    if (open_walk(m, s, &w, arena, &reply->error) != HF_OK) {
         return;
     }
     for (uint32_t i = 0; i < s->count; i++) {
         if (failed_find(m, w.q, s->set, s->entries[i].id, &f)) {
-            change_one(m, w.q, &f, change, &reply->failed);
+            change_one(&w, &f, change, s->dry_run, &reply->failed);
         } else {
             reply->failed.missing++;
             skip(&reply->failed, s->set == FAILED_DEAD
@@ -203,41 +219,18 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
 
         parts += keys_cost(m, f.id, &f.slot);
         w.budget -= parts < w.budget ? parts : w.budget;
-        change_one(m, w.q, &f, change, &reply->failed);
+        change_one(&w, &f, change, s->dry_run, &reply->failed);
         failed_walk_pass(&w);
     }
     (void)STEP_HIT(FAILED_CHANGES, w.budget == 0);
-    if (!failed_walk_cursor(&w, &m->arena, &reply->failed.cursor)) {
+    if (failed_walk_cursor(&w, arena, &reply->failed.cursor)) {
+        return;
+    }
+    if (s->dry_run) {
+        reply->error.status = HF_E_MEMORY_LOW;
+    } else {
         store_fail(m->store, HF_E_MEMORY_LOW);
     }
-}
-
-int check_failed_retry(struct machine *m, const struct op_failed_retry *op,
-                       struct op_error *error)
-{
-    struct failed_walk w;
-
-    return open_walk(m, SELECTION_OF(FAILED_DEAD, op), &w, error);
-}
-
-void apply_failed_retry(struct machine *m, const struct apply *a)
-{
-    change_all(m, SELECTION_OF(FAILED_DEAD, &a->request->failed_retry), retry,
-               a->reply);
-}
-
-int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
-                        struct op_error *error)
-{
-    struct failed_walk w;
-
-    return open_walk(m, SELECTION_OF(FAILED_DEAD, op), &w, error);
-}
-
-void apply_failed_delete(struct machine *m, const struct apply *a)
-{
-    change_all(m, SELECTION_OF(FAILED_DEAD, &a->request->failed_delete), discard,
-               a->reply);
 }
 
 /* A walk that makes retries ready must not meet them again there. */
@@ -249,20 +242,61 @@ static enum failed_set set_of(const struct machine *m,
                : failed_retrying_set(m, op->include_ready);
 }
 
+void machine_change_failed(struct machine *m, const struct op_request *request,
+                           struct arena *arena, struct op_reply *reply)
+{
+    const struct op_retrying_change *op = &request->retrying_change;
+
+    if (request->op == OP_FAILED_RETRY) {
+        change_all(m, SELECTION_OF(FAILED_DEAD, &request->failed_retry), retry, arena,
+                   reply);
+    } else if (request->op == OP_FAILED_DELETE) {
+        change_all(m, SELECTION_OF(FAILED_DEAD, &request->failed_delete), discard,
+                   arena, reply);
+    } else {
+        change_fn *change = op->kind == RETRYING_RETRY  ? retry_now
+                            : op->kind == RETRYING_PARK ? park
+                                                        : cancel_retry;
+
+        change_all(m, SELECTION_OF(set_of(m, op), op), change, arena, reply);
+    }
+}
+
+int check_failed_retry(struct machine *m, const struct op_failed_retry *op,
+                       struct op_error *error)
+{
+    struct failed_walk w;
+
+    return open_walk(m, SELECTION_OF(FAILED_DEAD, op), &w, &m->arena, error);
+}
+
+void apply_failed_retry(struct machine *m, const struct apply *a)
+{
+    machine_change_failed(m, a->request, &m->arena, a->reply);
+}
+
+int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
+                        struct op_error *error)
+{
+    struct failed_walk w;
+
+    return open_walk(m, SELECTION_OF(FAILED_DEAD, op), &w, &m->arena, error);
+}
+
+void apply_failed_delete(struct machine *m, const struct apply *a)
+{
+    machine_change_failed(m, a->request, &m->arena, a->reply);
+}
+
 int check_retrying_change(struct machine *m, const struct op_retrying_change *op,
                           struct op_error *error)
 {
     struct failed_walk w;
 
-    return open_walk(m, SELECTION_OF(set_of(m, op), op), &w, error);
+    return open_walk(m, SELECTION_OF(set_of(m, op), op), &w, &m->arena, error);
 }
 
 void apply_retrying_change(struct machine *m, const struct apply *a)
 {
-    const struct op_retrying_change *op = &a->request->retrying_change;
-    change_fn *change = op->kind == RETRYING_RETRY  ? retry_now
-                        : op->kind == RETRYING_PARK ? park
-                                                    : cancel_retry;
-
-    change_all(m, SELECTION_OF(set_of(m, op), op), change, a->reply);
+    machine_change_failed(m, a->request, &m->arena, a->reply);
 }

@@ -5,6 +5,7 @@
 #include "proto/slice.h"
 
 #include <stdbool.h>
+#include <sys/param.h>
 
 /* An absent field lets every message pass. */
 struct failed_filter {
@@ -14,11 +15,14 @@ struct failed_filter {
     struct slice tag;
     struct slice key;
     struct slice group;
+    int64_t
+        since_ms; /* Only those that are known to have failed since then; 0 = all. */
 };
 
 #define FAILED_FILTER_OF(op)                                                           \
     ((struct failed_filter){(op)->error_id, (op)->last_error, (op)->partial,           \
-                            (op)->tag, (op)->key, (op)->group})
+                            (op)->tag, (op)->key, (op)->group,                         \
+                            (op)->since.set ? MAX((op)->since.value, 1) : 0})
 
 /* Whether the filter needs the record of each message, and not only its slot. */
 static inline bool failed_filter_reads_records(struct failed_filter filter)

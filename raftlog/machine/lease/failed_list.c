@@ -92,7 +92,7 @@ static void add_to_bucket(const struct machine *m, const struct failed *f,
         bucket->exact = (struct slice){0};
     }
     group->count++;
-    group->failed_at = MAX(group->failed_at, f->at_ms);
+    group->failed_at = MAX(group->failed_at, failed_shown_ms(f));
     group->first_failed_at = MIN(group->first_failed_at, f->first_ms);
 }
 
@@ -207,7 +207,8 @@ void machine_retrying_list(struct machine *m, const struct op_retrying_list *op,
                                         .partial = op->partial,
                                         .tag = op->tag,
                                         .key = op->key,
-                                        .group = op->group};
+                                        .group = op->group,
+                                        .since = op->since};
 
     list(m, &same, failed_retrying_set(m, op->include_ready), arena, reply);
 }

@@ -3,6 +3,7 @@
 
 #include "proto/planted.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/lease.h"
@@ -516,6 +517,7 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
     case MESSAGE_READY:
         store_put(m->store, TREE_READY,
                   grouped_key(key, q->number, g.number, slot->position_ms, id), value);
+        returned_enter(m, q, slice_of(key, sizeof key), slot);
         bytes_put_u64(word, slot->arrival != 0 ? slot->arrival : id);
         store_put(m->store, TREE_DUE,
                   chore_key(key, q->number, slot->position_ms, id), slice_of(word, 8));

@@ -60,7 +60,7 @@ static struct slice customer_of(struct machine *m, uint64_t id, const struct slo
                                                 : name;
     }
     /* Only a delivery can have taken it out of its group: see partition.h. */
-    if (m->level >= LEVEL_ONE_CUSTOMER && slot->epoch != 0) {
+    if (m->level >= LEVEL_ONE_CUSTOMER && group_select_may_have_left(slot)) {
         store_expect(m->store, message_field(m->store, id, FIELD_GROUP, room,
                                              LIMIT_GROUP, &name) == HF_OK);
     }

@@ -108,6 +108,8 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
 
     CHECK(lease_ms >= 0);
     place.due_ms = m->now_ms + (lease_ms < longest ? lease_ms : longest);
+    /* The time of a failure below level 11 follows from members that change here. */
+    standing_set_failed_ms(m->level, slot, standing_failed_ms(MESSAGE_READY, slot));
     counter_renew(m, &slot->epoch);
     counter_add(m, &slot->deliveries);
     if (slot->first_received_ms == 0) {
@@ -241,6 +243,9 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
     if (end != LEASE_UNDELIVERED && end != LEASE_RECLAIMED) {
         standing_set_cause(m->level, slot,
                            end == LEASE_RELEASED ? CAUSE_NO_FAILURE : CAUSE_FAILURE);
+        if (end != LEASE_RELEASED) {
+            standing_set_failed_ms(m->level, slot, m->now_ms);
+        }
     }
     switch (end) {
     case LEASE_FAILED:
@@ -331,6 +336,7 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
     }
     if (dead != DEAD_NOT) {
         q->dead_lettered++;
+        standing_set_failed_ms(m->level, slot, m->now_ms); /* also after a release */
         if (!blocks_group(q, slot) && dead_letter_move(m, q, id, slot, dead)) {
             place.state = MESSAGE_DELETED;
             return place;

@@ -8,6 +8,7 @@
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/preload/results.h"
 #include "raftlog/machine/purge.h"
@@ -212,13 +213,41 @@ uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit)
     return (uint32_t)MIN(w.messages, limit);
 }
 
+/* A record of retrying.h or returned.h leads to the entry that has the slot. */
+static bool visit_retry(struct walk *w, struct slice key, struct slice value)
+{
+    const uint64_t id = bytes_get_u64(key.data + key.len - 8);
+    uint8_t room[GROUPED_KEY_BYTES];
+
+    (void)value;
+    if (returned_is_key(key)) {
+        (void)walk_key(w, TREE_READY, returned_ready_key(room, key), PRELOAD_KEYS);
+    } else if (key.len == RETRYING_KEY_BYTES && bytes_get_i64(key.data + 4) >= 0) {
+        (void)walk_key(w, TREE_DUE,
+                       due_key(room, w->queue->number, LANE_SCHEDULED,
+                               bytes_get_i64(key.data + 4), id),
+                       PRELOAD_KEYS);
+    } else {
+        return false;
+    }
+    if (w->kind != WALK_COUNT) {
+        walk_id(w, id);
+    }
+    return true;
+}
+
 static void walk_ranges(struct walk *w, const struct place_ranges *ranges)
 {
     for (const struct place_range *at = ranges->items;
          at < ranges->items + ranges->count; at++) {
+        const bool has_sections =
+            at->tree == TREE_DUE ||
+            (at->tree == TREE_RETRYING && (bytes_get_u32(at->from) & GROUPED_BIT) != 0);
+
         w->queue = at->queue;
-        walk_index(w, at->tree, slice_of(at->from, at->len),
-                   at->tree == TREE_DUE ? 5 : 4, UINT64_MAX);
+        w->visit = at->tree == TREE_RETRYING ? visit_retry : NULL;
+        walk_index(w, at->tree, slice_of(at->from, at->len), has_sections ? 5 : 4,
+                   UINT64_MAX);
     }
 }
 
@@ -363,24 +392,6 @@ static void walk_reclaim(struct walk *w, const struct op_reclaim *op)
     }
 }
 
-static bool visit_retry(struct walk *w, struct slice key, struct slice value)
-{
-    uint8_t due[DUE_KEY_BYTES];
-
-    (void)value;
-    if (key.len != RETRYING_KEY_BYTES || bytes_get_i64(key.data + 4) < 0) {
-        return false;
-    }
-    (void)walk_key(w, TREE_DUE,
-                   due_key(due, w->queue->number, LANE_SCHEDULED,
-                           bytes_get_i64(key.data + 4), bytes_get_u64(key.data + 12)),
-                   PRELOAD_KEYS);
-    if (w->kind != WALK_COUNT) {
-        walk_id(w, bytes_get_u64(key.data + 12));
-    }
-    return true;
-}
-
 static void walk_retries(struct walk *w, struct queue *q, bool include_ready,
                          struct slice cursor)
 {
@@ -388,11 +399,7 @@ static void walk_retries(struct walk *w, struct queue *q, bool include_ready,
 
     failed_ranges(w->reads->m, q, failed_retrying_set(w->reads->m, include_ready),
                   cursor, &ranges);
-    for (const struct place_range *at = ranges.items; at < ranges.items + ranges.count;
-         at++) {
-        w->visit = at->tree == TREE_RETRYING ? visit_retry : NULL;
-        walk_index(w, at->tree, slice_of(at->from, at->len), 4, UINT64_MAX);
-    }
+    walk_ranges(w, &ranges);
 }
 
 static void walk_retrying_change(struct walk *w, struct queue *q,

@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "proto/pack.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/preload/results.h"
 #include "raftlog/machine/lease/candidate.h"
@@ -414,6 +415,18 @@ void walk_lease(struct walk *w, uint64_t id, int64_t deadline_ms)
     }
 }
 
+static void load_returned(struct walk *w, struct slice ready, const struct slot *slot)
+{
+    uint8_t key[RETURNED_KEY_MAX];
+
+    for (int kind = 0; kind < RETURNED_KINDS; kind++) {
+        if (returned_is_of_kind(w->reads->m, slot, (enum returned_kind)kind)) {
+            (void)load_key(w, TREE_RETRYING,
+                           returned_key(key, (enum returned_kind)kind, ready));
+        }
+    }
+}
+
 /* Request what the command needs for one index entry, whose key ends with a message's id. Returns
  * false if the walk ends here. */
 static bool visit(struct walk *w, enum store_tree tree, struct slice key,
@@ -440,6 +453,9 @@ static bool visit(struct walk *w, enum store_tree tree, struct slice key,
     if (tree == TREE_ACKED && w->kind != WALK_SEARCH) {
         bytes_put_u64(acked_at + queue_key(acked_at, w->queue->number).len, id);
         (void)load_key(w, TREE_ACKED_AT, slice_of(acked_at, sizeof acked_at));
+    }
+    if (tree == TREE_READY && w->kind != WALK_SEARCH && key.len < RETURNED_KEY_MAX) {
+        load_returned(w, key, &slot);
     }
     goes = place_is_purged(w->queue, id, &slot) ||
            place_has_deadline_by(w->reads->m, w->queue, &slot,

@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/routing/backfill.h"
 
@@ -118,7 +119,7 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
     if ((q->flags & QUEUE_CANCELLING) != 0) {
         next = MIN(next, m->now_ms);
     }
-    return age_is_due(m, q) && m->now_ms < next ? m->now_ms : next;
+    return age_is_due(m, q) || returned_needs_sweep(m, q) ? MIN(next, m->now_ms) : next;
 }
 
 static int64_t unless_frozen(const struct machine *m, enum frozen_timer timer, int64_t due_ms)

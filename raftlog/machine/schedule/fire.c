@@ -36,6 +36,7 @@
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/standing.h"
 #include "raftlog/machine/lease/requeue.h"
+#include "raftlog/machine/lease/returned.h"
 
 static void spend(uint32_t *budget, uint32_t cost)
 {
@@ -225,6 +226,9 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
     if (age_is_due(m, q)) {
         age_begin(m, q);
     }
+    if (returned_needs_sweep(m, q)) {
+        returned_begin_sweep(m, q);
+    }
     if (q->earliest_ms[LANE_SCHEDULED] <= m->now_ms && (q->flags & QUEUE_TIMERS) != 0) {
         unspent = timers_fire(m, q, budget);
     } else if (q->earliest_ms[LANE_SCHEDULED] <= m->now_ms) {
@@ -238,6 +242,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
             sweep_step(m, q, budget)) {
             q->flags &= ~(QUEUE_SWEEPING | QUEUE_CANDIDATES_PARTIAL);
             q->unswept_bytes = 0;
+            returned_end_sweep(q);
         }
         once_sweep(m, q, budget);
         stranded_step(m, q, budget);

@@ -68,7 +68,8 @@ static void report_retrying(struct machine *m, struct queue *q,
                                           .partial = op->partial,
                                           .tag = op->tag,
                                           .key = op->key,
-                                          .group = op->group};
+                                          .group = op->group,
+                                          .since = op->since};
 
     report_failed(m, q, failed_retrying_set(m, false), &same);
 }

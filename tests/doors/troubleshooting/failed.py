@@ -154,6 +154,41 @@ class Failed(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "2 parked\n", ""))
         self.assertEqual((errors(q), q.stats()["ready"]), ({"timeout": 2}, 1))
 
+    def test_since_takes_a_time_or_a_duration(self):
+        q = self.q
+        q.give_up("stolen")
+        [old] = q.call("FAILED_LIST", by_error=True)["errors"]
+        while root("NODE_STATUS")["cluster_ms"] <= old["failed_at"]:
+            pass
+        q.give_up("timeout")
+        after = old["failed_at"] + 1
+        for since, found in ("1h", 2), ("2001-01-01T00:00:00Z", 2), (str(after - 1), 2), (str(after), 1):
+            self.assertEqual(len(lines("failed", "list", q.name, "--since", since)), found, since)
+        for since in "", "7", "yesterday", "2027-13-01":
+            self.assertEqual(holdfast("failed", "delete", q.name, "--all", "--since", since).returncode, 2, since)
+        done = holdfast("failed", "delete", q.name, "--since", "2999-01-01T00:00:00Z")
+        self.assertEqual((done.returncode, "no dead letters that failed since 2999" in done.stderr), (1, True))
+        self.assertEqual(q.call("FAILED_DELETE", since=after)["count"], 1)
+        self.assertEqual(errors(q), {"stolen": 1})
+
+    def test_a_dry_run_only_counts(self):
+        q = self.q
+        dead = q.give_up("timeout")
+        q.send()
+        q.settle("fail", reason="timeout", delay="1h")
+        before = q.call("PEEK", state="scheduled"), self.dead.call("PEEK")
+        for words, said in (
+            (("retry", "--all"), "retried"),
+            (("retry", "--all", "--rate", "1"), "retried"),
+            (("retry", "--all", "--retrying"), "retried"),
+            (("park", "--all"), "parked"),
+            (("delete", dead), "deleted"),
+            (("delete", "--since", "1h", "--retrying"), "deleted"),
+        ):
+            self.assertEqual(cli("failed", words[0], q.name, *words[1:], "--dry-run"), f"1 would be {said}\n")
+        self.assertEqual(q.call("FAILED_DELETE", all=True, dry_run=True)["count"], 1)
+        self.assertEqual((q.call("PEEK", state="scheduled"), self.dead.call("PEEK")), before)
+
     def test_a_redrive_names_the_parked_messages_that_it_leaves(self):
         self.q.give_up("timeout")
         self.q.give_up("timeout", "park")
@@ -188,6 +223,7 @@ class Failed(unittest.TestCase):
         self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--error", "550 mailbox"), "3 retried\n")
         self.assertEqual([m["failures"] for m in q.call("PEEK")["messages"]], [1, 1, 1])
         self.assertEqual(cli("failed", "park", q.name, "--error", "503"), "1 parked\n")
+        self.assertIn("whose retry is due: add --retrying", holdfast("failed", "list", q.name).stderr)
         self.assertEqual((errors(q), q.stats()["scheduled"]), ({"HTTP 503": 1}, 1))
         self.assertEqual(cli("failed", "park", q.name, "--all"), "3 parked\n")
         self.assertEqual(cli("failed", "retry", q.name, "--error", "503"), "1 retried\n")

@@ -40,8 +40,8 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
     "entries error_id, entries last_error, entries all=true, error_id last_error, "    \
     "error_id all=true, last_error all=true, entries cursor, "                         \
     "entries tag, entries tag_base64, entries key, entries group, "                    \
-    "entries group_base64, !entries !error_id !last_error !all=true !tag "             \
-    "!tag_base64 !key !group !group_base64, " ONE_FORM
+    "entries group_base64, entries since, !entries !error_id !last_error !all=true "   \
+    "!tag !tag_base64 !key !group !group_base64 !since, " ONE_FORM
 
 static const struct {
     const char *record;

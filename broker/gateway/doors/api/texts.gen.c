@@ -873,8 +873,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Troubleshooting",
         "Retry dead letters of a queue",
         "Each becomes ready in that queue in one atomic step, with its counters at 0. Select\n"
-        "them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key` and `group` select by themselves, or narrow\n"
-        "any of these but `entries`. A message stays where it is if a consumer holds it, if the queue rejects it, or if another\n"
+        "them with one of `entries`, `error_id`, `last_error` and `all`. `tag`, `key`, `group` and `since` select by themselves, or\n"
+        "narrow any of these but `entries`. A message stays where it is if a consumer holds it, if the queue rejects it, or if another\n"
         "message holds its dedup id under `until_done`. While the response has a `cursor`, repeat the request with it.\n"
         "\n"
         "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",

@@ -695,7 +695,7 @@ public final class Ops {
 
     /**
      * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at
-     * 0. Select them with one of entries, error_id, last_error and all. tag, key and group select by
+     * 0. Select them with one of entries, error_id, last_error and all. tag, key, group and since select by
      * themselves, or narrow any of these but entries. A message stays where it is if a consumer holds it, if
      * the queue rejects it, or if another message holds its dedup id under until_done. While the response has
      * a cursor, repeat the request with it.

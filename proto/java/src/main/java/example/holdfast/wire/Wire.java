@@ -6285,6 +6285,11 @@ public final class Wire {
         public String group() { return group == null ? "" : group; }
         public FailedListRequest group(String value) { group = value; return this; }
 
+        Instant since;
+        /** Unix ms: only those whose last failure is known, and was at or after this time. Null if absent. */
+        public Instant since() { return since; }
+        public FailedListRequest since(Instant value) { since = value; return this; }
+
         @Override public int operation() { return 94; }
         @Override public FailedListReply newReply() { return new FailedListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6293,7 +6298,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group});
+            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group,
+                since});
             out.text(1, queue);
             out.bool(493, byError);
             out.bytes(494, errorId);
@@ -6304,6 +6310,7 @@ public final class Wire {
             out.text(5, tag);
             out.text(41, key);
             out.text(7, group);
+            out.time(411, since);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6318,6 +6325,7 @@ public final class Wire {
                 case 5 -> tag = in.text();
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
+                case 411 -> since = in.time();
                 default -> in.skip();
             }
         }
@@ -6395,15 +6403,26 @@ public final class Wire {
         public String group() { return group == null ? "" : group; }
         public FailedRetryRequest group(String value) { group = value; return this; }
 
+        Instant since;
+        /** Unix ms: only those whose last failure is known, and was at or after this time. Null if absent. */
+        public Instant since() { return since; }
+        public FailedRetryRequest since(Instant value) { since = value; return this; }
+
+        Boolean dryRun;
+        /** Only count the messages. The request is answered as a read, and changes nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public FailedRetryRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 95; }
         @Override public FailedReply newReply() { return new FailedReply(); }
         @Override public boolean isReadOnly() { return false; }
         @Override public boolean isRepeatable() {
-            return false;
+            return isPresent(dryRun);
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor, partial, tag, key, group});
+            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor, partial, tag, key, group,
+                since, dryRun});
             out.text(1, queue);
             out.records(2, entries);
             out.bytes(494, errorId);
@@ -6414,6 +6433,8 @@ public final class Wire {
             out.text(5, tag);
             out.text(41, key);
             out.text(7, group);
+            out.time(411, since);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6428,6 +6449,8 @@ public final class Wire {
                 case 5 -> tag = in.text();
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
+                case 411 -> since = in.time();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -6485,15 +6508,26 @@ public final class Wire {
         public String group() { return group == null ? "" : group; }
         public FailedDeleteRequest group(String value) { group = value; return this; }
 
+        Instant since;
+        /** Unix ms: only those whose last failure is known, and was at or after this time. Null if absent. */
+        public Instant since() { return since; }
+        public FailedDeleteRequest since(Instant value) { since = value; return this; }
+
+        Boolean dryRun;
+        /** Only count the messages. The request is answered as a read, and changes nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public FailedDeleteRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 96; }
         @Override public FailedReply newReply() { return new FailedReply(); }
         @Override public boolean isReadOnly() { return false; }
         @Override public boolean isRepeatable() {
-            return false;
+            return isPresent(dryRun);
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor, partial, tag, key, group});
+            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor, partial, tag, key, group,
+                since, dryRun});
             out.text(1, queue);
             out.records(2, entries);
             out.bytes(494, errorId);
@@ -6504,6 +6538,8 @@ public final class Wire {
             out.text(5, tag);
             out.text(41, key);
             out.text(7, group);
+            out.time(411, since);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6518,6 +6554,8 @@ public final class Wire {
                 case 5 -> tag = in.text();
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
+                case 411 -> since = in.time();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -6713,6 +6751,11 @@ public final class Wire {
         public boolean includeReady() { return includeReady == null ? false : includeReady; }
         public RetryingListRequest includeReady(boolean value) { includeReady = value; return this; }
 
+        Instant since;
+        /** Unix ms: only those whose last failure is known, and was at or after this time. Null if absent. */
+        public Instant since() { return since; }
+        public RetryingListRequest since(Instant value) { since = value; return this; }
+
         @Override public int operation() { return 100; }
         @Override public FailedListReply newReply() { return new FailedListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6722,7 +6765,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group,
-                includeReady});
+                includeReady, since});
             out.text(1, queue);
             out.bool(493, byError);
             out.bytes(494, errorId);
@@ -6734,6 +6777,7 @@ public final class Wire {
             out.text(41, key);
             out.text(7, group);
             out.bool(126, includeReady);
+            out.time(411, since);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6749,6 +6793,7 @@ public final class Wire {
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
                 case 126 -> includeReady = in.bool();
+                case 411 -> since = in.time();
                 default -> in.skip();
             }
         }
@@ -6819,16 +6864,26 @@ public final class Wire {
         public boolean includeReady() { return includeReady == null ? false : includeReady; }
         public RetryingChangeRequest includeReady(boolean value) { includeReady = value; return this; }
 
+        Instant since;
+        /** Unix ms: only those whose last failure is known, and was at or after this time. Null if absent. */
+        public Instant since() { return since; }
+        public RetryingChangeRequest since(Instant value) { since = value; return this; }
+
+        Boolean dryRun;
+        /** Only count the messages. The request is answered as a read, and changes nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public RetryingChangeRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 101; }
         @Override public FailedReply newReply() { return new FailedReply(); }
         @Override public boolean isReadOnly() { return false; }
         @Override public boolean isRepeatable() {
-            return false;
+            return isPresent(dryRun);
         }
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, kind, entries, errorId, lastError, all, cursor, partial, tag, key, group,
-                includeReady});
+                includeReady, since, dryRun});
             out.text(1, queue);
             out.unsigned(23, kind);
             out.records(2, entries);
@@ -6841,6 +6896,8 @@ public final class Wire {
             out.text(41, key);
             out.text(7, group);
             out.bool(126, includeReady);
+            out.time(411, since);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6857,6 +6914,8 @@ public final class Wire {
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
                 case 126 -> includeReady = in.bool();
+                case 411 -> since = in.time();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -11940,8 +11999,8 @@ public final class Wire {
 
         Instant failedAt;
         /**
-         * Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last
-         * delivery. Null if absent.
+         * Unix ms of the latest one; a message without a known failure counts from when it became a dead letter.
+         * Null if absent.
          */
         public Instant failedAt() { return failedAt; }
         public ErrorCount failedAt(Instant value) { failedAt = value; return this; }
@@ -12014,7 +12073,10 @@ public final class Wire {
     /** The protocol's record failed_reply. */
     public static final class FailedReply extends Fields {
         Long count;
-        /** Number of messages retried, parked or deleted. */
+        /**
+         * Number of messages retried, parked or deleted. With dry_run, how many would be if the queue has room for
+         * them.
+         */
         public long count() { return count == null ? 0 : count; }
         public FailedReply count(long value) { count = value; return this; }
 
