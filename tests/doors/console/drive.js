@@ -36,7 +36,7 @@ async function main() {
     await reader.signIn({ token: ROOT_TOKEN });
     await reader.sees("root", "#who");
     await walkAll(reader, ["definitions"]); // these export and import every queue
-    await walkAll(reader, process.env.WALKS ? ["bad_deploy"] : []); // these kill leaders, so they need all nodes
+    await walkAll(reader, process.env.WALKS ? ["bad_deploy_guide", "bad_deploy"] : []); // these kill leaders, so they need all nodes
     await reader.open("topics"); // the first page would count the queues while they are being created
     await many(QUEUES, (i) => call("queue-create", { queue: `many/${String(i).padStart(4, "0")}` }));
     await many(BATCHES, () => fill("many/0077", 250));

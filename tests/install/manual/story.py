@@ -18,8 +18,8 @@ from pages import TREE, Pages
 from shell import Shell
 
 # The page on bugs needs nodes that have one, so tests/install/lab/bug.py runs its commands.
-# tests/doors/access/teams.py runs those of the page on teams, and tests/doors/console/walks/bad_deploy.js those of
-# the page on a bad deploy.
+# tests/doors/access/teams.py runs those of the page on teams, and tests/doors/console/walks/bad_deploy_guide.js
+# those of the page on a bad deploy.
 RUN_ELSEWHERE = "bugs.md", "teams.md", "bad-deploy.md"
 OPERATIONS = sorted(path for path in TREE.glob("docs/operations/*.md") if path.name not in RUN_ELSEWHERE)
 PAGES = Pages("deploy/README.md", "docs/operations.md", *OPERATIONS)

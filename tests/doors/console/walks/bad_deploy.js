@@ -1,9 +1,8 @@
-// The guide "After a bad deploy", on 20,000 failed jobs: once with its commands, and once in the browser.
+// Parking, selecting and retrying at a rate, on 20,000 failed jobs: once with commands, and once in the browser.
 // Only a quiet machine keeps a rate from below, so that bound is checked only with HOLDFAST_TIMING.
 const assert = require("node:assert/strict");
 const { exec, spawn } = require("node:child_process");
 const { once } = require("node:events");
-const fs = require("node:fs");
 const { promisify } = require("node:util");
 const { call, local, stats, traceback, until } = require("../cluster.js");
 
@@ -117,9 +116,20 @@ async function expectRateAcrossFailover() {
   assert.ok(!process.env.HOLDFAST_TIMING || (whole >= 0.9 * RATE && fastest <= 1.1 * RATE));
 }
 
-exports.the_commands_of_the_guide_clean_up_a_bad_deploy = async () => {
-  const page = fs.readFileSync("docs/operations/bad-deploy.md", "utf8");
-  const commands = [...page.matchAll(/```sh\n(.*?)\n```/gs)].flatMap(([, block]) => block.split("\n"));
+exports.commands_park_and_clean_up_a_bad_deploy = async () => {
+  const commands = [
+    "holdfast queue pause chores --reason 'bad deploy'",
+    "holdfast stats chores",
+    "holdfast failed park chores --all",
+    "holdfast failed list chores",
+    "holdfast failed list chores --tag invite --by-error",
+    "holdfast failed list chores --error KeyError --limit 3",
+    "holdfast failed list chores --key customer-17 --tag invoice",
+    "holdfast failed retry chores --key customer-17 --tag invoice",
+    "holdfast failed delete chores --tag resize",
+    "holdfast queue resume chores",
+    `holdfast failed retry chores --all --rate ${RATE}`,
+  ];
   const env = { ...process.env, PATH: `${process.env.HOLDFAST_BUILD}:${process.env.PATH}` };
   const next = async () => (await promisify(exec)(commands.shift(), { env })).stdout;
   const counts = (table) => [...table.matchAll(/^ *(\d+) /gm)].map(([, number]) => Number(number));
@@ -192,7 +202,9 @@ exports.the_console_cleans_up_a_bad_deploy = async (reader) => {
   assert.equal((await reader.texts("[data-key=Errors] [data-head='First seen'] time")).length, ERRORS.length);
   assert.ok(await reader.page.$eval("[data-key=Errors]", (table) => table.scrollHeight <= table.clientHeight));
   await reader.sees("resize", "[data-head=Tag]");
-  await reader.sees("For more information", "main", false);
+  await reader.sees("'429 Too Many Requests' for url", "[data-key=Errors]");
+  await reader.sees("httpx.HTTPStatusError", "[data-key='Dead letters']");
+  await reader.sees("For more information", "[data-key='Dead letters']", false);
   await reader.inspect();
 
   await type("key", "customer-17");
@@ -239,7 +251,7 @@ exports.the_console_parks_a_bad_deploy_whose_retries_are_all_due = async (reader
   await reader.does("Pause", {}, "Paused");
   await reader.press("Scheduled");
   await reader.press("Retrying");
-  await reader.sees("count as ready");
+  await reader.sees("KeyError");
   await reader.inspect();
   await reader.does("Park all", {}, "Parked 5,000 messages");
   const { ready, dead } = await stats(QUEUE);

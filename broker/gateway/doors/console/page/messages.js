@@ -142,11 +142,12 @@ export async function messages(queue, view, group) {
   const narrowing = state === "retrying" && narrowingOf(view);
   const due = state === "scheduled" && Date.parse(from) > 0 ? Date.parse(from) : undefined;
   const which = state === "retrying" ? { state: "scheduled", retry: true } : { state };
-  const [operation, fields] =
-    state === "retrying" && (error || narrowing)
-      ? ["retrying-list", { error_id: error, ...narrowing }]
-      : ["peek", { ...which, from: due, group }];
-  const { messages: items = [], cursor } = queue[state]
+  const withDueRetries = state === "retrying" && !group; // Those count as ready.
+  const [operation, fields] = withDueRetries
+    ? ["retrying-list", { error_id: error, ...narrowing }]
+    : ["peek", { ...which, from: due, group }];
+  const mayHaveAny = queue[state] || (withDueRetries && queue.ready);
+  const { messages: items = [], cursor } = mayHaveAny
     ? await pageOf(operation, { queue: queue.name, ...fields, cursor: after }, task)
     : {};
   const results = holdsResults(queue);
@@ -158,7 +159,7 @@ export async function messages(queue, view, group) {
     !task && !results && tools(queue, state, items),
   ];
   return [
-    !group && (queue[state] || task) && node("div", { class: "row filters", id: "tools" }, controls),
+    !group && (mayHaveAny || task) && node("div", { class: "row filters", id: "tools" }, controls),
     table({
       label: `Messages that are ${state}`,
       items,

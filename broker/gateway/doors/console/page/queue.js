@@ -20,7 +20,7 @@ import { button, card, cards, facts, notice, tabBar } from "./parts.js";
 import { push, pushTrouble, rateNotice, targetOf } from "./push.js";
 import { scheduledOf } from "./queues.js";
 import { redrives } from "./redrives.js";
-import { mayHaveDueRetries, retrying } from "./retrying.js";
+import { mayHaveRetries, retrying } from "./retrying.js";
 import { go, here, varied } from "./route.js";
 import { rules } from "./rules.js";
 import { settings } from "./settings.js";
@@ -159,7 +159,7 @@ function viewsOf(queue, chosen, withBundles) {
     ready: reads && messages,
     groups: reads && groups,
     leased: reads && messages,
-    retrying: reads && (queue.retrying || mayHaveDueRetries(queue) || chosen === "retrying") && retrying,
+    retrying: reads && (mayHaveRetries(queue) || chosen === "retrying") && retrying,
     scheduled: reads && messages,
     dead: reads && failed,
     parked: reads && (parked || chosen === "parked") && messages,

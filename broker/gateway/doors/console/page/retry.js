@@ -1,5 +1,5 @@
 // Change dead letters or waiting retries. `queue` is the queue in which they failed. `which` has entries, error_id or
-// all, or tag, key and group, which also narrow the last two.
+// all, or tag, key, group and since, which also narrow the last two.
 import { call } from "./call.js";
 import { count, some } from "./format.js";
 import { Pace } from "./pace.js";
@@ -24,14 +24,16 @@ async function change(operation, verb, queue, which) {
 }
 
 async function entriesOf(list, queue, { all: _all, ...which }) {
-  const entries = [];
+  const ids = new Set(); // A retry that has just become due is listed twice.
   let cursor;
   do {
     const page = await call(list, { queue, ...which, cursor, limit: 1000 });
-    entries.push(...(page.messages ?? []).map(({ id }) => ({ id })));
+    for (const { id } of page.messages ?? []) {
+      ids.add(id);
+    }
     cursor = page.cursor;
   } while (cursor);
-  return entries;
+  return [...ids].map((id) => ({ id }));
 }
 
 /** A step outlasts a failover. A message that has meanwhile been retried in another way does not count as skipped. */

@@ -9,26 +9,13 @@ import { button } from "./parts.js";
 import { changeRetrying, RATE, retryAtRate } from "./retry.js";
 import { vary } from "./route.js";
 
-const PAUSE_RECEIVE = 1;
-
-/** Retries keep becoming due during a pause, and then count as ready. */
-export const mayHaveDueRetries = ({ paused, ready }) => Boolean(paused & PAUSE_RECEIVE && ready);
+/** A retry that is due counts as ready, so `retrying` alone does not tell. */
+export const mayHaveRetries = (queue) => Boolean(queue.retrying || (queue.ready && queue.failed));
 
 async function change(queue, kind, which) {
   const outcome = await changeRetrying(queue.name, kind, which);
   vary({ error: "" });
   return outcome;
-}
-
-function parkButton(queue, which, what, noun) {
-  const park = () =>
-    ask({
-      title: `Park ${what}?`,
-      text: "They are not retried any more. They stay in this queue as dead letters, until you retry or delete them.",
-      action: "Park",
-      act: () => change(queue, "park", { ...which, include_ready: true }),
-    });
-  return button(`Park ${noun}`, park);
 }
 
 /** The buttons for the messages that `which` selects. `what` names them, and `noun` is their word in a button. */
@@ -42,6 +29,13 @@ function buttons(queue, which, what, noun) {
       act: ({ rate }, progress) =>
         retryAtRate(queue.name, which, { rate, retrying: true, progress }).finally(() => vary({ error: "" })),
     });
+  const park = () =>
+    ask({
+      title: `Park ${what}?`,
+      text: "They are not retried any more. They stay in this queue as dead letters, until you retry or delete them.",
+      action: "Park",
+      act: () => change(queue, "park", { ...which, include_ready: true }),
+    });
   const remove = () =>
     ask({
       title: `Delete ${what}?`,
@@ -54,7 +48,7 @@ function buttons(queue, which, what, noun) {
   return [
     button(`Retry ${noun} now`, () => change(queue, "retry", which).then(done)),
     button("Retry at a rate", retryGradually),
-    parkButton(queue, which, what, noun),
+    button(`Park ${noun}`, park),
     button(`Delete ${noun}`, remove, "danger"),
   ];
 }
@@ -64,12 +58,10 @@ export async function retrying(queue, view) {
   const narrowing = narrowingOf(view);
   const figures = [queue.retrying, queue.ready, queue.failed, queue.received];
   const [errors, list] = await Promise.all([
-    queue.retrying && groupsOf("retrying-list", name, figures, narrowing),
+    (queue.retrying || queue.ready) && groupsOf("retrying-list", name, figures, narrowing),
     messages(queue, view),
   ]);
-  const mayChange = may("manage", name) && !view.task;
-  const manages = errors && mayChange;
-  const onlyDue = mayChange && !queue.retrying && mayHaveDueRetries(queue) && !narrowing && !view.error;
+  const manages = errors?.groups?.length > 0 && may("manage", name) && !view.task;
   return [
     errors && groupTable(errors, view, "message", manages && ((...group) => buttons(queue, ...group, "these"))),
     manages &&
@@ -80,13 +72,6 @@ export async function retrying(queue, view) {
         narrowing
           ? buttons(queue, narrowing, describeCounted(errors, "", "message"), "matching")
           : buttons(queue, { all: true }, `all retries of ${name} (${describeCounted(errors, "", "message")})`, "all"),
-      ),
-    onlyDue &&
-      node(
-        "div",
-        { class: "row filters", id: "all" },
-        "Messages whose retry is due count as ready.",
-        parkButton(queue, { all: true }, `the failed messages of ${name}`, "all"),
       ),
     list,
   ];
