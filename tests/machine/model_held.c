@@ -286,7 +286,7 @@ void model_held_fire(struct model *m, int topic)
             h->has_lapsed = true;
             h->failures += !is_excused;
             h->state =
-                !is_excused && h->checks >= (t->check_max != 0 ? t->check_max : 15)
+                !is_excused && h->failures >= (t->check_max != 0 ? t->check_max : 15)
                     ? MESSAGE_PARKED
                     : MESSAGE_READY;
         }
