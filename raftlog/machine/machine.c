@@ -486,12 +486,12 @@ int machine_checkpoint_now(struct machine *m)
 /* No cluster gives out ids this fast on average, and they stay below 2^53 until the year 2248. */
 #define IDS_PER_MS 1024u
 
-int machine_prepare_seed(struct machine *m, int64_t now_ms)
+int machine_prepare_seed(struct machine *m, int64_t now_ms, uint32_t level)
 {
     uint64_t first = (uint64_t)(now_ms > m->now_ms ? now_ms : m->now_ms) * IDS_PER_MS;
 
     m->next_id = first > m->next_id ? first : m->next_id;
-    machine_raise_level(m, LEVEL_HIGHEST);
+    machine_raise_level(m, level);
     budget_book(m);
     m->dirty = true;
     return machine_checkpoint_now(m);

@@ -566,9 +566,9 @@ void machine_checkpoint_end(struct machine *m, struct checkpoint *c, bool ok);
 /* All three steps at once, for a machine that does not serve yet. */
 int machine_checkpoint_now(struct machine *m);
 /* For a restored or rescued state, before it gets a cluster: raise the counter of message ids above
- * every id that the lost cluster can have given out until `now_ms`. Also raise the level to the
- * highest, as in any new cluster, so that the state's age is a gap. Durable on return. */
-int machine_prepare_seed(struct machine *m, int64_t now_ms);
+ * every id that the lost cluster can have given out until `now_ms`. Also raise the level to at least
+ * `level`. Durable on return. */
+int machine_prepare_seed(struct machine *m, int64_t now_ms, uint32_t level);
 /* The index that would survive a power loss now. */
 uint64_t machine_durable(const struct machine *m);
 

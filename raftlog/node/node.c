@@ -233,7 +233,10 @@ int node_seed(struct raftlog *r, const struct seed *seed, char *why, size_t size
     (void)snprintf(self.peer_address, sizeof self.peer_address, "%s", r->advertised);
     (void)snprintf(self.client_address, sizeof self.client_address, "%s",
                    r->config.client_address);
-    rc = machine_prepare_seed(r->machine, node_wall(r));
+    /* The age of a backup must be a gap (machine/seen_time.h), which takes a recent level. A rescue
+     * keeps its level, so that the other machines can join with the programs that they have. */
+    rc = machine_prepare_seed(r->machine, node_wall(r),
+                              seed->kind == SEED_RESTORED ? LEVEL_HIGHEST : LEVEL_LOWEST);
     if (rc == HF_OK) {
         rc = roster_pack(&self, &mark.membership.members[0]);
     }

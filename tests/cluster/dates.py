@@ -179,29 +179,59 @@ class Corrected(Ahead):
         archiver.stop()
         self.destroy()
         self.rebuild("archive", "--force")
-        # The outage uses up the offset, because it may hide a correction of the clocks.
+        # This bounds the row outage_after_clocks_were_set_back of tests/known_faults.
         late_ms = rows("peek q --state scheduled")[0]["next_visible_at"] - date
         self.assertTrue(-NOISE_MS <= late_ms <= now_ms() - before, late_ms)
         self.expect_a_date_and_a_delay()
 
 
+class Outage(Ahead):
+    """This is a row of tests/known_faults."""
+
+    def test_a_date_stays_on_time(self) -> None:
+        self.start_ahead(nodes=1)
+        correct_clocks()
+        date = now_ms() + HOUR_MS
+        tool("send q later --at", rfc3339(date))
+        local_cluster("term", "1")
+        until(lambda: now_ms() > date - HOUR_MS + 100 * NOISE_MS, "a second has passed")
+        local_cluster("start-node", "1")
+        late_ms = rows("peek q --state scheduled")[0]["next_visible_at"] - date
+        self.assertLessEqual(late_ms, NOISE_MS, "the outage has made the date late")
+
+
 class Jumped(Ahead):
-    def test_an_archive_brings_back_what_a_jump_has_deleted(self):
-        self.start_ahead(nodes=1, hours=0)
-        tool("queue create kept retention=4d")
-        tool("send kept message")
-        archiver = self.archiver()
-        archiver.catch_up()
-        before = cluster_ms()
+    def store_what_ages(self, daemons: Path) -> None:
+        self.start_ahead(nodes=1, daemons=daemons, hours=0)
+        tool("queue create kept retention=4d retain_acked=1d")
+        tool("send kept done --key done")
+        tool("receive kept --ack")
+        tool("send kept waits")
+        tool("send kept urgent --ttl 1h")
+
+    def expect_everything(self) -> None:
+        until(lambda: rows("stats kept")[0]["parked"] == 1, "the message with a ttl is parked")
+        stats = rows("stats kept")[0]
+        self.assertEqual((stats["ready"], stats["acked"], stats["expired"]), (1, 1, 0))
+        self.assertEqual(rows("job status kept --key done")[0]["state"], "done")
+        self.assertEqual([message["body"] for message in rows("receive kept --max 10")], ["waits"])
+
+    def test_a_start_with_a_wrong_clock_deletes_nothing(self) -> None:
+        self.store_what_ages(BUILD)
         local_cluster("term", "1")
         set_clocks(10 * 24)
         local_cluster("start-node", "1")
-        until(lambda: rows("stats kept")[0]["expired"] == 1, "the jump deletes the message")
-        archiver.wait_for(lambda status: status["bases"] > 1, "it takes a base, and prunes")
-        correct_clocks()
-        archiver.catch_up()
-        tool("archive recover archive --queue kept --until", rfc3339(before))
-        self.assertEqual([message["body"] for message in rows("peek kept")], ["message"])
+        self.expect_everything()
+
+    def test_a_month_old_backup_has_all_its_messages(self) -> None:
+        release = os.environ.get("HOLDFAST_RELEASE")
+        self.store_what_ages(BUILD / "released" / release if release else BUILD)
+        tool("cluster backup backup")
+        self.destroy()
+        set_clocks(31 * 24)
+        install(BUILD)
+        self.rebuild("backup", "--force")
+        self.expect_everything()
 
 
 class Behind(Ahead):

@@ -81,6 +81,9 @@ foreach(release ${releases})
     if(level EQUAL 9 AND NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$") # it took a correction of clocks for downtime
         release_test(upgrade_dates_behind holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/dates.py;Behind" slow)
     endif()
+    if(level EQUAL 10 AND NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$") # the last release without gaps
+        release_test(upgrade_dates_old_backup holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/dates.py;Jumped" ${tier})
+    endif()
 
     release_test(upgrade_replay_${version} replay "${here}/replay.sh;${build};1;8" ${tier})
     set_tests_properties(upgrade_replay_${version} PROPERTIES REQUIRED_FILES ${build}/replay)

@@ -4,7 +4,7 @@
 usage: HOLDFAST_BUILD=build tests/upgrade/archives.py [TEST...]
        HOLDFAST_BUILD=build tests/upgrade/archives.py make EARLIER.tar.xz OUT.tar.xz
 
-`make` restores the backup among the stored files of an earlier release, so that the archive spans a change of level.
+`make` rescues a node among the stored files of an earlier release, so that the archive spans a change of level.
 """
 
 import json
@@ -31,8 +31,11 @@ def make(earlier: Path, out: Path) -> None:
     site = Site()
     site.setUp()
     try:
-        run("tar", "xf", earlier, "backup")
-        site.start(backup="backup")
+        run("tar", "xf", earlier, "killed")
+        run(BUILD / "holdfastd", "--rescue", "--confirm", "--data", "killed")
+        Path("cluster/n1").mkdir(parents=True)
+        Path("killed").rename("cluster/n1/data")
+        site.start()
         level = rows("cluster status")[0]["level"]
         archiver = site.archiver("--close-after", "1s", "--base-every", "4s")
         archiver.catch_up()

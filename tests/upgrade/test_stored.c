@@ -317,17 +317,17 @@ static void a_resent_message_is_delivered(const struct stored *s, struct cluster
     free(shown);
 }
 
-static void assert_serves_no_old_level(struct cluster *c, int node)
+static void assert_serves_level(struct cluster *c, int node, uint32_t level)
 {
     struct answer a = {0};
 
     assert_status(node_status(c, node, false, &a), HF_OK);
-    assert_int_equal(a.reply.node_status.level, LEVEL_SERVED);
+    assert_int_equal(a.reply.node_status.level, level);
     answer_done(&a);
 }
 
 /* A node that leads on a directory made of what was stored. */
-static void serve(const struct stored *s, int node, const char *data)
+static void serve(const struct stored *s, int node, const char *data, uint32_t level)
 {
     struct cluster *c;
 
@@ -337,7 +337,7 @@ static void serve(const struct stored *s, int node, const char *data)
     c = open_node(s, node, data);
     back_to_now();
     cluster_leader(c, PATIENCE_MS);
-    assert_serves_no_old_level(c, node);
+    assert_serves_level(c, node, level);
     compare_all(s, c, node, false);
     a_resent_message_is_delivered(s, c, node);
     receipts_are_honoured(s, c, node);
@@ -355,7 +355,7 @@ static void a_log_is_applied_as_it_was(void **state)
     snprintf(line, sizeof line, "--rescue --confirm --json --data %s",
              path_of(s, "killed"));
     make(s, line);
-    serve(s, 3, "killed");
+    serve(s, 3, "killed", LEVEL_SERVED);
 }
 
 static void a_backup_is_restored(void **state)
@@ -366,7 +366,7 @@ static void a_backup_is_restored(void **state)
     snprintf(line, sizeof line, "--restore %s/backup --json --data %s/restored", s->dir,
              s->dir);
     make(s, line);
-    serve(s, 1, "restored");
+    serve(s, 1, "restored", LEVEL_HIGHEST);
 }
 
 int main(int argc, char **argv)

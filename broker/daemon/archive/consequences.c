@@ -156,7 +156,7 @@ void consequences_print(const struct consequences *c)
     printf("\nQueues: %" PRIu64 ". Messages: %" PRIu64
            ". If a node starts on this state now:\n"
            "  - Scheduled messages that are due at once: %" PRIu64 "\n"
-           "  - Messages that expire at once, by ttl or retention: %" PRIu64 "\n"
+           "  - Messages that have expired, and will not be delivered: %" PRIu64 "\n"
            "  - Leased messages, which may be delivered again: %" PRIu64 "\n",
            o->queues, o->messages, o->due, o->expired, o->leased);
     if (c->paused) {
