@@ -2,7 +2,7 @@
 """One changed bit in any tree of one node costs no confirmed work, except in the moment before a leader notices it.
 
 usage: HOLDFAST_BUILD=build tests/cluster/changed_bits.py [--jobs N] SEED|FIRST-LAST...
-       HOLDFAST_BUILD=build tests/cluster/changed_bits.py Quick
+       HOLDFAST_BUILD=build tests/cluster/changed_bits.py Quick|Quarantine
 
 A trial starts from the stored backup of the last release, and from queues whose contents the test knows. Together
 they have records in every tree but `session_share`, whose records have expired. A trial's seed chooses the tree, the
@@ -234,7 +234,7 @@ def lead(node):
 
 def await_agreement(damaged=None):
     """The damaged node may keep a read in quarantine, if the record at which it failed is gone before the states are
-    compared. It then needs no refill (docs/frozen.md). Returns whether that is so."""
+    compared. That is the row quarantine_outlasts_its_cause of tests/known_faults. Returns whether that is so."""
     findings = []
 
     def is_whole():
@@ -279,7 +279,6 @@ class Bench:
         for node in self.nodes[1:]:
             until(lambda node=node: cli(f"cluster add {node.number}").returncode == 0, "the member", interval=0.3)
         await_agreement()
-        must("cluster upgrade")
 
     def reset(self):
         """Returns the ledger of those files."""
@@ -350,12 +349,31 @@ def run_seeds(seeds):
     return results
 
 
-class Quick(unittest.TestCase):
+class OnBench(unittest.TestCase):
     def setUp(self):
         self.bench = Bench(self.enterContext(temporary_cluster(3)), with_backup=False)
         self.ledger = self.bench.reset()
         self.nodes = self.bench.nodes
 
+
+class Quarantine(OnBench):
+    """This is a row of tests/known_faults."""
+
+    def test_it_ends_when_the_damage_is_gone(self) -> None:
+        node = self.nodes[0]
+        name = next(record for record in lmdb_file.records(node.data) if record.tree == "qname" and record.key[0])
+        lmdb_file.change_bit(node.data, name.value_offsets[0], 6)
+        node.restarts = False
+        self.bench.cluster.start(self.nodes)
+        lead(node)
+        cli("queue list")
+        until(node.has_exited, "the node fails at the name")
+        lmdb_file.change_bit(node.data, name.value_offsets[0], 6)
+        self.bench.cluster.start([node])
+        self.assertFalse(await_agreement(node), "the sound node still rejects the request")
+
+
+class Quick(OnBench):
     def damage_dedup_id(self, node):
         """Returns the id that the node no longer knows."""
         record = next(record for record in lmdb_file.records(node.data) if record.tree == "once")
@@ -497,6 +515,6 @@ def main():
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] and sys.argv[1].startswith("Quick"):
+    if sys.argv[1:2] and sys.argv[1].startswith(("Quick", "Quarantine")):
         unittest.main()
     sys.exit(main())

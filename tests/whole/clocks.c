@@ -472,7 +472,7 @@ static void all_set_back(void)
         CHECK(queue_send(&scene.caller, QUEUE, "delay", 5, &delay).status == HF_OK);
         sent_ms = clockwork_now();
         events[i]();
-        /* An outage uses up the offset, because it may hide a correction of the clocks. */
+        /* This bounds the row outage_after_clocks_were_set_back of tests/known_faults. */
         down_ms = events[i] == all_down ? clockwork_now() - sent_ms : 0;
         expect_on_time("date", asked_ms + wait_ms, asked_ms + wait_ms + down_ms);
         expect_on_time("delay", asked_ms + delay_ms, sent_ms + delay_ms + down_ms);

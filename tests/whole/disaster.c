@@ -103,7 +103,8 @@ static bool third_node_cannot_judge(void)
     return false;
 }
 
-/* The operator's step for that case, from "Damaged indexes" in docs/operations/damage.md. */
+/* The operator's step for that case, from "Damaged indexes" in docs/operations/damage.md. That it
+ * is needed is the row undecided_dispute_needs_an_operator of tests/known_faults. */
 static void stop_suspect_for_a_while(void)
 {
     for (unsigned host = 1; host <= scene.nodes; host++) {
@@ -120,12 +121,12 @@ static bool await_whole(void)
 {
     const int64_t patience_ms = WHOLE_MS + 20LL * scene.election_ms;
     int64_t end = clockwork_now() + patience_ms;
-    bool operator_has_acted = false;
+    bool operator_may_act = !scene.options.no_operator;
 
     while (!host_all_whole() && verdict_count(scene.verdict) == 0) {
-        if (clockwork_now() > end && !operator_has_acted && third_node_cannot_judge()) {
+        if (clockwork_now() > end && operator_may_act && third_node_cannot_judge()) {
             stop_suspect_for_a_while();
-            operator_has_acted = true;
+            operator_may_act = false;
             end = clockwork_now() + patience_ms;
         }
         if (clockwork_now() > end) {

@@ -44,6 +44,7 @@ struct run_options {
     bool slow;                /* or slow.h */
     bool disasters;           /* or disaster.h */
     bool guards;              /* with `disasters`: only one ambush of guards.h */
+    bool no_operator;         /* with `disasters`: nobody takes the manual's step of disaster.h */
     bool sequences;           /* or sequence.h */
     bool verbose;
     const char *dir; /* empty; for the states of the nodes */

@@ -5,7 +5,7 @@
  *           [--trouble MS] [--faults N] [--without KIND]... [--without-clients HEX]
  *           [--speed fast|usual|slow] [--clocks] [--rates] [--as-it-is] [--expect-found]
  *           [--space] [--disasters] [--guards] [--sequences EVENTS] [--all-mechanisms]
- *           [--verbose]
+ *           [--no-operator] [--verbose]
  *
  * --trouble: how long faults may begin; --faults: at most so many; --without: none of
  * this kind (KILL, POWER, ... of trouble.h); --without-clients: bits of those of the
@@ -17,6 +17,7 @@
  * --space: instead of those, the full disks of space.h.
  * --disasters: instead of those, the faults of disaster.h, on one, three or five nodes by seed.
  * --guards: instead of those, the ambushes of guards.h, on three nodes.
+ * --no-operator: with these two, the cluster must always become whole by itself.
  * --sequences: instead of those, all sequences of sequence.h with up to this many events. With
  * --seeds, only that many of them.
  * --all-mechanisms: fail if no seed ran one of mechanism.h; the default without arguments.
@@ -68,7 +69,7 @@ static _Noreturn void usage(void)
             "             [--without-clients HEX] [--speed fast|usual|slow] [--slow]\n"
             "             [--clocks] [--rates] [--as-it-is] [--expect-found] [--verbose]\n"
             "             [--space] [--disasters] [--guards] [--sequences EVENTS]\n"
-            "             [--all-mechanisms]\n"
+            "             [--all-mechanisms] [--no-operator]\n"
             "kinds of faults:");
     for (int i = 1; i < TROUBLES; i++) {
         fprintf(stderr, " %s", kinds[i]);
@@ -156,6 +157,8 @@ static void parse(int argc, char **argv)
             arguments.options.guards = strcmp(argv[i], "--guards") == 0;
             arguments.options.disasters = arguments.as_it_is = true;
             arguments.options.speed = SPEED_USUAL;
+        } else if (strcmp(argv[i], "--no-operator") == 0) {
+            arguments.options.no_operator = true;
         } else if (strcmp(argv[i], "--rates") == 0) {
             arguments.options.rates = true;
             arguments.as_it_is = true;
@@ -209,6 +212,7 @@ static void print_again(const struct run_options *o)
     }
     if (o->disasters) {
         printf(o->guards ? " --guards" : " --disasters");
+        printf("%s", o->no_operator ? " --no-operator" : "");
     }
     if (o->sequences) {
         printf(" --sequences %u", arguments.events);
