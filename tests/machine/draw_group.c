@@ -48,7 +48,7 @@ static void draw_group_receive(struct episode *e, struct slice queue, bool is_mi
         q->receive.independent = false;
     }
     if (is_mixed && one_in(e, 2)) {
-        q->receive.filter = slice_text(model_filters[2 + below(e, 6)].text);
+        q->receive.filter = slice_text(model_filters[4 + below(e, 3)].text);
     }
     CHECK(q->receive.queues != NULL);
 }
@@ -124,6 +124,18 @@ static void draw_group_order(struct episode *e, int queue, struct op_request *q,
                                        "fifo");
 }
 
+/* The candidates of a group stand by its turn or by their positions. */
+static void draw_group_fair(struct episode *e, int queue, struct op_request *q,
+                            struct model_config *config)
+{
+    *config = e->model.queues[queue].config;
+    config->temporary = 0;
+    config->fair = !config->fair;
+    q->op = OP_QUEUE_SET;
+    q->queue_set.queue = slice_text(e->model.queues[queue].name);
+    q->queue_set.attributes = rig_attribute_text(&e->rig, "fair", config->fair ? "group" : "none");
+}
+
 void draw_group(struct episode *e, struct op_request *q, struct model_config *config)
 {
     int queue = e->model.queues[0].exists ? 0 : 1;
@@ -135,6 +147,8 @@ void draw_group(struct episode *e, struct op_request *q, struct model_config *co
         draw_group_order(e, queue, q, config);
     } else if (e->model.level >= 10 && one_in(e, 30)) {
         draw_purge_group(e, q);
+    } else if (is_mixed && one_in(e, 12)) {
+        draw_group_fair(e, queue, q, config);
     } else if (dice < 2) {
         draw_group_send(e, name,
                         e->model.queues[queue].config.fair != 0 && !one_in(e, 3),
