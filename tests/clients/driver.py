@@ -105,10 +105,10 @@ class Driver:
     def finish(self, received, outcome="ack", **arguments):
         self.do("finish", receipt=received["receipt"], outcome=outcome, **arguments)
 
-    def try_finish(self, received):
-        """Ack, unless the driver has ended."""
+    def try_finish(self, received, outcome="ack"):
+        """End the handler, unless the driver has ended."""
         with contextlib.suppress(BrokenPipeError):
-            self.start("finish", receipt=received["receipt"], outcome="ack")
+            self.start("finish", receipt=received["receipt"], outcome=outcome, reason="planned")
 
     def close(self):
         """End the driver, which must exit by itself."""

@@ -5,6 +5,7 @@ import time
 
 from context import case, first_queue_settings
 from driver import body_of
+from promises import judge
 from support import PATIENCE, until
 
 LEASE_MS = 3000
@@ -74,6 +75,35 @@ def healthy_jobs_go_on_beside_a_fatal_job_with_slow_restarts(t):
 @case("long")
 def healthy_jobs_go_on_beside_a_job_that_kills_after_its_isolation(t):
     with_both_settings(t, fuse_s=12)
+
+
+def is_in_first_run(t, body):
+    return any(job["body"].decode() == body and not job.get("failures") for job in t.peek("leased"))
+
+
+@case()
+def healthy_job_waits_for_no_later_retry(t):
+    """The queue has no attributes. While the lease of the fatal job runs out, the earlier retries become due."""
+    t.cluster.call("QUEUE_CREATE", queue=t.queue)
+    bodies = [f"fails {number}" for number in range(20)] + ["fatal", "overruns", "healthy"]
+    t.put(*bodies)
+    history = [judge.Accepted(body) for body in bodies]
+    options = {"lease_ms": LEASE_MS, "give_up_after_ms": 1000}
+    client, body = t.worker(**options), None
+    while body != "healthy":
+        received = client.begun()
+        body = body_of(received)
+        history.append(judge.Began(t.queue, body, received["failures"]))
+        if body == "fatal" and not received["failures"]:
+            client.kill()
+            t.await_stats(leased=0, scheduled=0)
+            client = t.worker(**options)
+        elif body == "overruns" and not received["failures"]:
+            until(lambda: not is_in_first_run(t, "overruns"), "the time limit")
+            client.try_finish(received, "error")
+        else:
+            client.try_finish(received, "error" if body.startswith("fails") else "ack")
+    assert judge.judge(history) == []
 
 
 @case()

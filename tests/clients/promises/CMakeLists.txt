@@ -10,4 +10,6 @@ set(choices client=go limit=none max_failures=3 events=killed_deploys,poison_job
 add_cluster_test(promises_handlers "${run};${choices}" slow)
 # On release 0.8.0, this one breaks promise 4.
 add_cluster_test(promises_fatal_job "${run};client=js;limit=none;max_failures=manual;events=fatal_job" slow)
+# On release 0.9.0, each of these two events breaks promise 7.
+add_cluster_test(promises_retries "${run};client=go;limit=none;events=failing_jobs,failing_jobs_of_a_customer" slow)
 add_cluster_test(promises_fresh "${SEEDED};0;${run};--seed;SEED;--episodes;15" slow)

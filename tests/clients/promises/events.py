@@ -4,14 +4,16 @@ import contextlib
 import signal
 import socket
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import BinaryIO
 
+from context import LEASE_MS
 from driver import message
-from promises.application import GRACE_MS, HOUR_MS, Application, allow_time_for
-from promises.judge import Handled, Starved, WorkerLost
+from promises.application import GRACE_MS, HOUR_MS, Application, Program, allow_time_for, name_of
+from promises.judge import Began, Handled, Offered, Starved, WorkerLost
 from proxy import DROP, Link
 from support import PATIENCE
 from wire import Frame, read_frame
@@ -19,6 +21,7 @@ from wire import Frame, read_frame
 PAUSE_SENDS = 2
 RETURN_S = 40  # enough for a job to run again after its lease has expired, and after its wait as a suspect
 RESTARTS = 8
+TIME_LIMIT_MS = 1000
 EVENTS: dict[str, Callable[[Application], None]] = {}
 
 
@@ -142,6 +145,75 @@ def fatal_job(app: Application) -> None:
             if job and not app.runs[job]:
                 app.note(Starved(job))
     app.slow_jobs.clear()
+
+
+class SmallQueue:
+    """A further queue, whose worker has one slot. Its jobs misbehave as their names say, until `is_mended` is set."""
+
+    def __init__(self, app: Application) -> None:
+        self.app, self.kind = app, f"sync{next(app.numbers)}"
+        self.name = "app-" + self.kind
+        self.begun: set[str] = set()
+        self.is_mended = threading.Event()
+
+    def start_worker(self) -> Program:
+        worker = Program(self.app, 10_000, self.on_job)
+        worker.start("work", queue=self.name, concurrency=1, lease_ms=LEASE_MS, give_up_after_ms=TIME_LIMIT_MS)
+        return worker
+
+    def on_job(self, worker: Program, line: dict) -> None:
+        if line["event"] != "begin":
+            worker.end_handler(line, "error")
+            return
+        received = line["message"]
+        name = name_of(received)
+        behaviour = name.rpartition("-")[2]
+        if self.is_mended.is_set() or (name in self.begun and behaviour in ("overruns", "poison")):
+            behaviour = "good"
+        self.app.note(Began(self.name, name, received["failures"]))
+        self.app.note(Handled(self.name, received["id"], name, behaviour == "good"))
+        self.begun.add(name)
+        if behaviour == "poison":
+            worker.kill()
+        elif behaviour != "overruns":
+            worker.end_handler(received, "ack" if behaviour == "good" else "error")
+
+    def is_all_ready(self) -> bool:
+        info = self.app.read("STATS", queue=self.name)["queue_infos"][0]
+        return not info.get("leased") and not info.get("scheduled")
+
+
+def fail_before_a_healthy_job(app: Application, attributes: dict[str, str], **fields: str) -> None:
+    """Jobs fail, time out and kill their worker. Its successor finds all their retries due, and a healthy job."""
+    queue = SmallQueue(app)
+    if not app.ask("QUEUE_CREATE", queue=queue.name, attributes=attributes):
+        return
+    behaviours = ["broken"] * 20 + ["overruns", "poison", "good"]
+    names = [f"{queue.kind}-{next(app.numbers)}-{behaviour}" for behaviour in behaviours]
+    for name in names:
+        app.note(Offered(name))
+    if app.send([message(name, **fields) for name in names]):
+        worker = queue.start_worker()
+        allow_time_for(lambda: worker.process.poll() is not None, PATIENCE)
+        worker.kill()
+        allow_time_for(queue.is_all_ready, RETURN_S)
+        queue.start_worker()
+        allow_time_for(lambda: names[-1] in queue.begun, PATIENCE)
+        queue.is_mended.set()
+    else:
+        queue.is_mended.set()
+        queue.start_worker()
+    allow_time_for(lambda: queue.name not in app.backlog(), RETURN_S)
+
+
+@event
+def failing_jobs(app: Application) -> None:
+    fail_before_a_healthy_job(app, {})
+
+
+@event
+def failing_jobs_of_a_customer(app: Application) -> None:
+    fail_before_a_healthy_job(app, {"group_order": "none", "fair": "group"}, group="customer")
 
 
 @event

@@ -1,4 +1,4 @@
-"""Judge a history of what an application saw against six promises.
+"""Judge a history of what an application saw against seven promises.
 
 The judge is given neither the queues' settings nor the cluster's state, and has no exception for any rule of Holdfast.
 A history is a list of the records below, in the order in which they happened. A *name* is the application's own name
@@ -78,6 +78,15 @@ class Starved:
     """A healthy job has not started, although the worker of its queue had a free slot all along."""
 
     name: str
+
+
+@dataclass
+class Began:
+    """A handler has got this job. Its queue has one worker with one slot, so this is the order of the deliveries."""
+
+    queue: str
+    name: str
+    failures: int
 
 
 @dataclass
@@ -218,6 +227,18 @@ def repeats_arrive_once(history: list) -> Iterator[str]:
     return (f"work with a dedup id has several copies: {name}" for name in ids if len(ids[name]) > 1)
 
 
+def retries_wait_their_turn(history: list) -> Iterator[str]:
+    """If a job began after a healthy one was accepted, and then failed, its retry was ready later than that one."""
+    accepted_at = {sent.name: at for at, sent in each(history, Accepted)}
+    runs = list(each(history, Began))
+    for at, healthy in runs:
+        since = accepted_at.pop(healthy.name, at)  # Only its first run counts.
+        ahead = {(run.name, run.failures) for began, run in runs if since < began < at and run.queue == healthy.queue}
+        retries = len(ahead) - len({name for name, _ in ahead})
+        if retries and not healthy.failures:
+            yield f"a healthy job waited for retries that were ready after it: {healthy.name} for {retries}"
+
+
 PROMISES = (
     done_means_succeeded,
     failures_have_a_cause,
@@ -225,9 +246,10 @@ PROMISES = (
     backlogs_drain,
     others_keep_serving,
     repeats_arrive_once,
+    retries_wait_their_turn,
 )
 
 
 def judge(history: list) -> list[tuple[int, str]]:
-    """The broken promises, from 1 to 6. Each text names the kind of breach before its colon."""
+    """The broken promises, from 1 to 7. Each text names the kind of breach before its colon."""
     return [(number, text) for number, promise in enumerate(PROMISES, 1) for text in promise(history)]

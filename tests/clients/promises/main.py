@@ -1,4 +1,4 @@
-"""Run episodes of an application, and judge what it saw against six promises."""
+"""Run episodes of an application, and judge what it saw against seven promises."""
 
 import argparse
 import collections

@@ -9,6 +9,8 @@ SENT = [j.Offered("a"), j.Accepted("a", "import")]
 GOOD, BAD = j.Handled("q", "1", "a", True), j.Handled("q", "1", "a", False)
 DONE = j.Reported("q", "1", "a", "done")
 CHARGED = j.Charged("1", "a", 1)
+BOTH = [j.Accepted("a"), j.Accepted("b")]
+FIRST_TRY, RETRY, HEALTHY = j.Began("q", "a", 0), j.Began("q", "a", 1), j.Began("q", "b", 0)
 NEXT = [j.Offered("b"), j.Forwarded("a", "b")]
 
 
@@ -44,6 +46,10 @@ SOUND = {
     "a part that is sent twice": [*SENT, *SENT, GOOD, j.FinalJob("import", "9", 1, 0)],
     "a final job that is delivered twice": [*SENT, GOOD, *[j.FinalJob("import", "9", 1, 0)] * 2],
     "a bundle without a final job": [*SENT, GOOD, j.BundleReported("import", "done")],
+    "a retry behind a healthy job": [*BOTH, FIRST_TRY, HEALTHY, RETRY],
+    "a retry that may have been ready first": [j.Accepted("a"), FIRST_TRY, j.Accepted("b"), RETRY, HEALTHY],
+    "a release before a healthy job": [*BOTH, FIRST_TRY, FIRST_TRY, HEALTHY],
+    "a retry in another queue": [*BOTH, FIRST_TRY, RETRY, j.Began("other", "b", 0)],
     "a cancel": [*SENT, j.Withdrawn("a"), j.Drained({})],
 }
 BROKEN = {
@@ -67,6 +73,7 @@ BROKEN = {
     "a successor vanishes": (4, [*SENT, GOOD, *NEXT, j.Drained({})]),
     "a healthy job never starts": (4, [*SENT, j.Starved("a")]),
     "a node exits": (5, [j.Outage("a node has exited: 1")]),
+    "a retry before a healthy job": (7, [*BOTH, FIRST_TRY, RETRY, HEALTHY]),
     "two copies": (6, [j.Arrived("1", "a"), j.Arrived("2", "a")]),
 }
 
