@@ -1,18 +1,16 @@
 /* creator.h: which queues a protocol of the gateway created for its own use.
  *
- * Such a queue gets a label when it is created. A temporary tube gets none, because it becomes
- * an ordinary queue when somebody changes it. Queues that SQS and MNS clients create by name
- * are ordinary queues too. */
+ * Such a queue gets the label CREATOR_LABEL when it is created. Queues that SQS and MNS clients
+ * create by name are ordinary queues. */
 #ifndef HF_BROKER_BASE_CREATOR_H
 #define HF_BROKER_BASE_CREATOR_H
 
 #include "raftlog/rules/attribute.h"
+#include "raftlog/rules/labels.h"
 
-#define CREATOR_LABEL "holdfast.created_by"
-/* Its values. */
-#define CREATOR_BEANSTALK "beanstalk"
-#define CREATOR_MNS       "mns"
-#define CREATOR_ROCKETMQ  "rocketmq"
+/* The values of the label beside CREATOR_BEANSTALK. */
+#define CREATOR_MNS      "mns"
+#define CREATOR_ROCKETMQ "rocketmq"
 
 /* Does the queue hold a topic's messages for the first RocketMQ group? */
 bool creator_is_held_queue(const char *name);

@@ -111,7 +111,9 @@ static const char *creator_of(struct definitions *d, const char *name)
         definitions_text(json_object_get(queue, "labels"), CREATOR_LABEL);
     struct queue_config config;
 
-    if (label[0] != '\0') {
+    /* The other tubes are temporary, and become ordinary queues when somebody changes them. */
+    if (label[0] != '\0' &&
+        (strcmp(label, CREATOR_BEANSTALK) != 0 || strcmp(name, "default") == 0)) {
         return label;
     }
     settings_load(d, attributes_of(queue), &config);

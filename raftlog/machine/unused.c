@@ -14,7 +14,8 @@ static bool is_unmarked_tube(const struct queue *q)
 {
     struct queue_config tube;
 
-    if (!unused_is_tube(q) || q->config.level >= 4 || q->config.created_ms == 0 ||
+    if (q->config.value[QUEUE_max_message_bytes] != TUBE_MESSAGE_BYTES ||
+        q->config.level >= 4 || q->config.created_ms == 0 ||
         q->config.changed_ms != 0 || q->config.labels.len > 0 ||
         slice_equal(slice_of(q->name, q->name_len), slice_text("default"))) {
         return false;
@@ -22,11 +23,6 @@ static bool is_unmarked_tube(const struct queue *q)
     queue_config_defaults(&tube, 3);
     tube.value[QUEUE_max_message_bytes] = TUBE_MESSAGE_BYTES;
     return queue_config_differs(&q->config, &tube) == QUEUE_ATTRIBUTES;
-}
-
-bool unused_is_tube(const struct queue *q)
-{
-    return q->config.value[QUEUE_max_message_bytes] == TUBE_MESSAGE_BYTES;
 }
 
 bool unused_is_temporary(const struct machine *m, const struct queue *q)

@@ -26,7 +26,4 @@ uint64_t unused_mark(struct machine *m, const struct queue *q);
 /* Count a repeated creation of the queue as a use, because that program relies on the queue. */
 void unused_renew(struct machine *m, struct queue *q);
 
-/* Whether the gateway has created the queue for a beanstalkd tube, as its size limit shows. */
-bool unused_is_tube(const struct queue *q);
-
 #endif

@@ -351,11 +351,13 @@ class Prune(Case):
             "queue set t:g dead_letter=",
             "queue delete dlq:g",
             "queue create default lease=5m label.holdfast.created_by=beanstalk",
+            "queue create changed-tube lease=5m label.holdfast.created_by=beanstalk",
             "topic create u",
             "topic subscribe u default",
         ):
             tool(line)
-        self.assertEqual(self.settles(EMPTY, "--prune"), ["delete subscription u default", "delete topic u"])
+        deleted = ["delete subscription u default", "delete topic u", "delete queue changed-tube"]
+        self.assertCountEqual(self.settles(EMPTY, "--prune"), deleted)
         self.assertEqual(self.settles({"queues": [queue("default", lease="5m")]}, "--prune"), [])
 
     def test_what_refers_to_a_temporary_queue_is_exported_and_pruned(self):

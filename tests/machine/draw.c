@@ -697,7 +697,10 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
         config->temporary = 0;
         q->queue_set.attributes = draw_attributes(e, config);
         if (e->model.level >= 2 && one_in(e, 4)) {
-            q->queue_set.labels = draw_labels(e);
+            q->queue_set.labels = e->model.level < 11 || one_in(e, 2)
+                                      ? draw_labels(e)
+                                      : slice_text(one_in(e, 2) ? MODEL_TUBE_LABELS
+                                                                : MODEL_NO_TUBE_LABELS);
         } else if (e->model.level >= 5 && one_in(e, 4)) {
             /* No queue has this label: it is absent, or the command fails. */
             q->queue_set.if_labels = slice_text(one_in(e, 2) ? "\x81\xa1x\xc0" : "\x81\xa1x\xa1y");

@@ -133,7 +133,8 @@ static void draw_group_fair(struct episode *e, int queue, struct op_request *q,
     config->fair = !config->fair;
     q->op = OP_QUEUE_SET;
     q->queue_set.queue = slice_text(e->model.queues[queue].name);
-    q->queue_set.attributes = rig_attribute_text(&e->rig, "fair", config->fair ? "group" : "none");
+    q->queue_set.attributes =
+        rig_attribute_text(&e->rig, "fair", config->fair ? "group" : "none");
 }
 
 void draw_group(struct episode *e, struct op_request *q, struct model_config *config)

@@ -109,6 +109,9 @@ extern const struct model_filter model_filters[MODEL_FILTERS]; /* [0]: all pass 
 
 /* The copies of a subscription with these labels have a notice. */
 #define MODEL_NOTICE_LABELS "\x81\xaamns.format\xa4JSON"
+/* These changes of its labels make a queue a beanstalkd tube, and an ordinary queue again. */
+#define MODEL_TUBE_LABELS    "\x81\xb3holdfast.created_by\xa9" "beanstalk"
+#define MODEL_NO_TUBE_LABELS "\x81\xb3holdfast.created_by\xc0"
 
 #define MODEL_WHERES       9
 #define MODEL_WHERES_VALID 7
@@ -292,6 +295,7 @@ struct model_queue {
     int64_t paused_until_ms;
     char pause_reason[16];
     bool had_tenants;
+    bool has_tube_label;
     struct {
         bool open;
         uint64_t turn; /* where it stands among those that are open, with fair */

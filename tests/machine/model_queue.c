@@ -259,6 +259,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     }
     m->queues[i].exists = true;
     m->queues[i].had_tenants = false;
+    m->queues[i].has_tube_label = false;
     m->queues[i].of_policy = has_policy(m, op->queue);
     m->queues[i].config = *config;
     m->queues[i].number = m->next_queue++;
@@ -334,6 +335,8 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
     m->push_version += m->queues[i].push.version != 0 &&
                        m->queues[i].config.max_inflight != config->max_inflight;
     m->queues[i].config = *config;
+    m->queues[i].has_tube_label |= slice_equal(op->labels, slice_text(MODEL_TUBE_LABELS));
+    m->queues[i].has_tube_label &= !slice_equal(op->labels, slice_text(MODEL_NO_TUBE_LABELS));
     model_groups_changed(m, i, fair);
     return model_same_status(m, reply->error.status, HF_OK);
 }

@@ -70,8 +70,10 @@ enum model_standing model_standing(const struct model *m,
 void model_wait_turn(const struct model *m, struct model_message *msg, int64_t ready_ms)
 {
     const struct model_config *c = &m->queues[msg->queue].config;
-    const bool keeps_position = (model_is_ordered(msg) && !c->unordered) || c->single ||
-                                c->max_message_bytes == MODEL_TUBE_BYTES;
+    const bool is_tube = m->queues[msg->queue].has_tube_label ||
+                         (c->temporary && c->max_message_bytes == MODEL_TUBE_BYTES);
+    const bool keeps_position =
+        (model_is_ordered(msg) && !c->unordered) || c->single || is_tube;
 
     if (m->level >= 11 && model_last_attempt_failed(m, msg) && !keeps_position &&
         ready_ms > msg->position_ms) {

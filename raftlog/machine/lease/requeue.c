@@ -4,15 +4,25 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/standing.h"
-#include "raftlog/machine/unused.h"
+#include "raftlog/rules/labels.h"
 
 #include <sys/param.h>
+
+/* Gateways before 0.10.0 gave a temporary tube no label. Its size limit alone would not tell, because
+ * a queue of SQS has the same, but such a queue is never temporary. */
+static bool is_tube(const struct queue *q)
+{
+    return slice_equal(labels_get(q->config.labels, slice_text(CREATOR_LABEL)),
+                       slice_text(CREATOR_BEANSTALK)) ||
+           (q->config.value[QUEUE_temporary] != 0 &&
+            q->config.value[QUEUE_max_message_bytes] == TUBE_MESSAGE_BYTES);
+}
 
 /* Whether consumers rely on the order of this message. */
 static bool keeps_position(const struct queue *q, const struct slot *slot)
 {
     return ((slot->flags & SLOT_GROUPED) != 0 && group_keeps_order(q)) ||
-           q->config.value[QUEUE_single_active_consumer] != 0 || unused_is_tube(q) ||
+           q->config.value[QUEUE_single_active_consumer] != 0 || is_tube(q) ||
            queue_is_holding(q);
 }
 

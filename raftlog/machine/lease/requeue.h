@@ -9,6 +9,9 @@
  *
  *   `age`   key: queue u32 with the highest bit set, first position i64, id u64; value: u32 zero
  *
+ * A message keeps its position where consumers rely on the order: in an ordered group, under
+ * `single_active_consumer`, and in the queue of a beanstalkd tube.
+ *
  * A message that is parked returns to its first position, and needs no record.
  *
  * Each record belongs to a ready message with that first position, and each such message has one,

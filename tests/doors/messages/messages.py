@@ -320,7 +320,7 @@ def protocols_label_their_own_queues_and_sqs_does_not_show_it():
     rocketmq.send("labelled", Message(b"m"))
     rocketmq.receive("labelled:readers")
     queues = ("default", "passing", "labelled:readers", "dlq:readers")
-    assert [creator(queue) for queue in queues] == ["beanstalk", None, "rocketmq", "rocketmq"]
+    assert [creator(queue) for queue in queues] == ["beanstalk", "beanstalk", "rocketmq", "rocketmq"]
     assert not sqs_json.call("ListQueueTags", QueueUrl="default").get("Tags")
     rejected(sqs_json.call, "TagQueue", QueueUrl="default", Tags={"holdfast.created_by": "me"})
 

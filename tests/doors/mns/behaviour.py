@@ -14,7 +14,7 @@ import urllib.parse
 import xml.etree.ElementTree as xml
 from xml.sax.saxutils import escape
 
-from support import PATIENCE
+from support import PATIENCE, until
 
 NAMESPACE = "http://mns.aliyuncs.com/doc/v1"
 
@@ -347,6 +347,16 @@ def urgent_messages_go_first(mns):
     queue.send("none")
     assert [queue.receive()["MessageBody"] for _ in range(4)] == ["1", "8", "none", "16"]
     refused("InvalidArgument", queue.send, "x", Priority=17)
+
+
+@rule
+def a_message_that_was_not_deleted_waits_its_turn(mns):
+    queue = Queue(mns, "turns", VisibilityTimeout=1)
+    for body in "bad", "worse", "healthy":
+        queue.send(body)
+    assert [queue.receive()["MessageBody"] for _ in range(2)] == ["bad", "worse"]
+    until(lambda: mns("GET", queue.path)[1]["ActiveMessages"] == "3", "the end of the timeouts")
+    assert [queue.receive()["MessageBody"] for _ in range(3)] == ["healthy", "bad", "worse"]
 
 
 @rule

@@ -19,7 +19,7 @@ import traceback
 import urllib.request
 
 from frames import DATA, END_STREAM, PING, Connection, framed
-from support import PATIENCE, TIMING
+from support import PATIENCE, TIMING, until
 from wire import Call, encode
 
 OK, MANY, BAD = 20000, 30000, 40000
@@ -967,6 +967,16 @@ def a_message_comes_again_when_its_time_is_over():
     assert t.ack(first)["status"]["code"] == RECEIPT
     assert t.ack(second)["status"]["code"] == OK
     assert t.ack(second)["status"]["code"] == OK
+
+
+@rule
+def a_message_that_was_not_acked_waits_its_turn():
+    t = Topic("turns")
+    t.settings()
+    t.send("bad", "worse", "healthy")
+    assert [t.bodies(count=1, wait=10, invisible=1) for _ in range(2)] == [["bad"], ["worse"]]
+    until(lambda: shown("turns:readers")["ready"] == 3, "the end of the invisible times", interval=0.2)
+    assert t.bodies(count=1) == ["healthy"]
 
 
 @rule

@@ -16,7 +16,7 @@ import urllib.parse
 import xml.etree.ElementTree as xml
 from concurrent.futures import ThreadPoolExecutor
 
-from support import PATIENCE
+from support import PATIENCE, until
 
 NAMESPACE = "{http://queue.amazonaws.com/doc/2012-11-05/}"
 
@@ -563,6 +563,19 @@ def a_queue_may_hide_nothing(sqs):
     assert queue.receive() == []
     queue("SetQueueAttributes", Attributes={"VisibilityTimeout": "1"})
     assert queue.get("VisibilityTimeout") == {"VisibilityTimeout": "1"}
+
+
+@rule
+def a_message_that_was_not_deleted_waits_its_turn(sqs):
+    queues = [(Queue(sqs, "turns"), {}), (Queue(sqs, "turns-of-a-tenant"), {"MessageGroupId": "tenant"})]
+    for queue, members in queues:
+        for body in "bad", "worse", "healthy":
+            queue.send(body, **members)
+        assert [queue.bodies(1, VisibilityTimeout=1) for _ in range(2)] == [["bad"], ["worse"]]
+    for queue, _ in queues:
+        until(lambda queue=queue: queue.get()["ApproximateNumberOfMessages"] == "3", "the end of the timeouts")
+        got = [queue.bodies(1) for _ in range(3)]
+        assert got == [["healthy"], ["bad"], ["worse"]], (queue.name, got)
 
 
 @rule

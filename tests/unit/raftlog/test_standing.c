@@ -1,6 +1,7 @@
 /* test_standing.c: the rules for each state of a job. Most cases also run at level 10, and show
  * what that level decides instead. */
 #include "raftlog/rules/attribute.h"
+#include "raftlog/rules/labels.h"
 #include "tests/unit/raftlog/group_rig.h"
 
 #define HOUR_MS 3600000LL
@@ -324,9 +325,35 @@ static void so_they_do_in_a_group_without_an_order(void **state)
 
 static void a_tube_keeps_its_order(void **state)
 {
+    const struct op_request label = {
+        .op = OP_QUEUE_SET,
+        .queue_set = {
+            .queue = slice_text("q"),
+            .attributes = slice_text("\x80"),
+            .labels = rig_attribute_text(*state, CREATOR_LABEL, CREATOR_BEANSTALK)}};
+
+    assert_int_equal(rig_apply(*state, &label)->error.status, HF_OK);
+    assert_string_equal(order_after_failures(*state, NULL), "abcr123");
+}
+
+static void so_does_a_temporary_one_without_a_label(void **state)
+{
+    const struct op_request temporary = {
+        .op = OP_QUEUE_SET,
+        .queue_set = {.queue = slice_text("q"),
+                      .attributes = rig_attribute_bool(*state, "temporary", true)}};
+
     assert_int_equal(rig_set(*state, "q", "max_message_bytes", TUBE_MESSAGE_BYTES),
                      HF_OK);
+    assert_int_equal(rig_apply(*state, &temporary)->error.status, HF_OK);
     assert_string_equal(order_after_failures(*state, NULL), "abcr123");
+}
+
+static void the_size_limit_of_sqs_makes_no_queue_a_tube(void **state)
+{
+    assert_int_equal(rig_set(*state, "q", "max_message_bytes", TUBE_MESSAGE_BYTES),
+                     HF_OK);
+    assert_string_equal(order_after_failures(*state, NULL), "r1ab2c3");
 }
 
 static void a_retry_behind_younger_messages_expires_on_time(void **state)
@@ -462,6 +489,8 @@ int main(void)
         TEST(so_they_do_in_a_group_without_an_order),
         AT_LEVEL(10, so_they_do_in_a_group_without_an_order),
         TEST(a_tube_keeps_its_order),
+        TEST(so_does_a_temporary_one_without_a_label),
+        TEST(the_size_limit_of_sqs_makes_no_queue_a_tube),
         TEST(a_retry_behind_younger_messages_expires_on_time),
         AT_LEVEL(10, the_default_wait_of_a_new_queue_grows_to_an_hour),
         TEST(a_firing_waits_for_room_and_shows_its_planned_time),

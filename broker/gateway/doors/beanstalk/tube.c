@@ -114,8 +114,8 @@ void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
 
 /* ---- queues are created when they are needed ---- */
 
-/* Jobs stay until somebody deletes them, however often they fail. raftlog/machine/unused.c
- * knows these attributes, and does not take a labelled queue for an unused tube. */
+/* Jobs stay until somebody deletes them, however often they fail. The label lets a job
+ * keep its place when its TTR runs out (raftlog/machine/lease/requeue.h). */
 void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn done,
                          void *ctx)
 {
@@ -132,8 +132,8 @@ void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn 
     if (!stays) {
         pairs_flag(&attributes, "temporary", true);
     }
-    call_ensure_queue(&c->call, queue, stays ? CREATOR_BEANSTALK : NULL, &attributes,
-                      &labels, done, ctx);
+    call_ensure_queue(&c->call, queue, CREATOR_BEANSTALK, &attributes, &labels, done,
+                      ctx);
 }
 
 struct retry {
