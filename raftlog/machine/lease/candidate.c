@@ -18,7 +18,7 @@ enum kind { KIND_MEMBER = 1, KIND_CANDIDATE = 2, KIND_RESTING = 3, KIND_REMINDER
 #define GROUP_BYTES  13U /* A key up to the number of its group. */
 #define ENDING_BYTES 20U /* The rank, the position or `at`, and the id. */
 
-/* So many moves of candidates are one unit of the allowance. */
+/* This many moves of candidates are one unit of the allowance. */
 #define MOVES_PER_UNIT 4U
 
 /* A message in one of its classes. */
