@@ -16,8 +16,8 @@ enum op_field {
 
 /* How a value lies in its struct. */
 enum field_kind {
-    KIND_U32,
-    KIND_U64,
+    KIND_U32, /* With offset_more, the bool there tells a 0 from an absent field. */
+    KIND_U64, /* the same */
     KIND_I64,
     KIND_BOOL,
     KIND_STATUS,      /* int code <= 0; the positive number on the wire */
@@ -47,6 +47,7 @@ enum field_kind {
 #define FIELD_IN_JSON    512u /* in every response of the HTTP API; a number even if 0 */
 #define FIELD_NOT_JSON   1024u /* not part of the HTTP API */
 #define FIELD_TIME       2048u /* milliseconds since 1970; 0 stands for no time */
+#define FIELD_HARMLESS_BELOW 4096u /* a request may have it below its level */
 #define FIELD_CUT_MIDDLE 8192u /* with FIELD_CUT: it keeps both its ends */
 /* Of a logged request: known from this level of the cluster on (raftlog/level.h). In the
  * log of a lower one it is skipped, as the nodes skipped it that wrote that log. */

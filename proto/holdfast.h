@@ -92,6 +92,7 @@ enum hf_status {
     HF_E_PUSH_TARGET_CHANGED = -37,
     HF_E_FROZEN = -38,
     HF_E_ALREADY_DECIDED = -39,
+    HF_E_FORCE_REQUIRED = -40,
     HF_E_BUNDLE_ENDED = -48
 };
 /* END statuses */
@@ -325,17 +326,36 @@ struct hf_policies {
     size_t count;
 };
 
-/* Replaces the policy with this pattern and `override`. Without attributes and limit it is
+/* Flags of the functions that change settings. */
+enum hf_change_flag {
+    /* Make the change even if it deletes stored data. Otherwise: HF_E_FORCE_REQUIRED. */
+    HF_FORCE = 1,
+    /* Only for hf_queue_set_with: check the change, but do not make it. */
+    HF_DRY_RUN = 2,
+    /* Only for hf_policy_set_with: change the queues that exist too. */
+    HF_EXISTING = 4,
+    /* The same: this value replaces the stored one even if it is 0. */
+    HF_SETS_QUEUES_MAX = 8,
+    HF_SETS_PRIORITY = 16,
+    HF_SETS_BUDGET = 32
+};
+
+/* Replaces the attributes of the policy with this pattern and `override`. Its budget stays, and
+ * so do its limit and priority if they are 0 here. Without attributes, limit and priority it is
  * removed. With `existing` or `override` the queues that exist change too, in steps; after
  * an error, call it again. *changed, *skipped (may be NULL): how many did, and could not. */
 HF_API int hf_policy_set(struct hf_client *client, const struct hf_policy *policy,
                          int existing, uint64_t *changed, uint64_t *skipped,
                          struct hf_error *error);
 /* The same, with a budget for all that the matching queues and topics store: see
- * docs/operations/teams.md. hf_policy_set, or 0, removes a budget. */
+ * docs/operations/teams.md. 0 removes a budget. */
 HF_API int hf_policy_set_budget(struct hf_client *client, const struct hf_policy *policy,
                                 uint64_t max_total_bytes, int existing, uint64_t *changed,
                                 uint64_t *skipped, struct hf_error *error);
+/* The same, with a sum of enum hf_change_flag. */
+HF_API int hf_policy_set_with(struct hf_client *client, const struct hf_policy *policy,
+                              uint64_t max_total_bytes, unsigned flags, uint64_t *changed,
+                              uint64_t *skipped, struct hf_error *error);
 /* Gives those for a queue (NULL: all), the weakest first: hf_policies_free. */
 HF_API int hf_policy_list(struct hf_client *client, const char *queue,
                           struct hf_policies **out, struct hf_error *error);
@@ -362,6 +382,13 @@ HF_API int hf_queue_ensure(struct hf_client *client, const char *queue,
 HF_API int hf_queue_set(struct hf_client *client, const char *queue,
                         const struct hf_attribute *attributes, size_t count,
                         struct hf_error *error);
+/* These two take a sum of enum hf_change_flag. */
+HF_API int hf_queue_ensure_with(struct hf_client *client, const char *queue,
+                                const struct hf_attribute *attributes, size_t count,
+                                unsigned flags, int *existed, struct hf_error *error);
+HF_API int hf_queue_set_with(struct hf_client *client, const char *queue,
+                             const struct hf_attribute *attributes, size_t count,
+                             unsigned flags, struct hf_error *error);
 /* Gives one queue: hf_queues_free. */
 HF_API int hf_queue_show(struct hf_client *client, const char *queue,
                          struct hf_queues **out, struct hf_error *error);
@@ -370,7 +397,7 @@ HF_API int hf_queue_show(struct hf_client *client, const char *queue,
 HF_API int hf_queue_list(struct hf_client *client, const char *prefix,
                          const char *after, unsigned limit, struct hf_queues **out,
                          struct hf_error *error);
-/* force: also when it holds messages, or keeps acked ones (else HF_E_QUEUE_NOT_EMPTY). count may be NULL:
+/* force: also when it holds messages, acked ones or rules (else HF_E_QUEUE_NOT_EMPTY). count may be NULL:
  * messages that went. A repeat after a lost answer that finds no queue counts as
  * done. */
 HF_API int hf_queue_delete(struct hf_client *client, const char *queue, int force,
@@ -513,7 +540,8 @@ HF_API int hf_topic_create(struct hf_client *client, const char *topic, int *exi
 /* HF_E_IN_USE: queues subscribe to it or it holds messages, and force is 0. HF_E_NOT_FOUND. */
 HF_API int hf_topic_delete(struct hf_client *client, const char *topic, int force,
                            struct hf_error *error);
-/* filter: NULL for every message, a tag, or tags with || between. Again replaces it. */
+/* filter: a tag, tags with || between, or "*" for every message. With NULL, a new subscription
+ * gets every message, and one that exists keeps its filter. */
 HF_API int hf_topic_subscribe(struct hf_client *client, const char *topic,
                               const char *queue, const char *filter, int *existed,
                               struct hf_error *error);
@@ -523,7 +551,7 @@ HF_API int hf_topic_subscribe_fallback(struct hf_client *client, const char *top
                                        struct hf_error *error);
 /* The same, but messages must also match `where`, an expression over their attributes such
  * as "region = 'eu' AND amount > 100". HF_E_INVALID_ARGUMENT: the error's message has the
- * position of the mistake. */
+ * position of the mistake. NULL keeps the present expression, and "*" removes it. */
 HF_API int hf_topic_subscribe_where(struct hf_client *client, const char *topic,
                                     const char *queue, const char *filter,
                                     const char *where, int fallback, int *existed,
@@ -921,6 +949,14 @@ HF_API void hf_topic_history(const struct hf_topics *topics, size_t which,
 /* How long items[which] remembers the dedup id of a publish, in ms. */
 HF_API int64_t hf_topic_dedup_window(const struct hf_topics *topics, size_t which);
 
+/* hf_topic_keep_history_with without `force` and `dry_run`. */
+HF_API int hf_topic_keep_history(struct hf_client *client, const char *topic, int64_t keep_ms,
+                                 const int64_t *absent_after, struct hf_error *error);
+/* hf_topic_set_with without `force` and `dry_run`. */
+HF_API int hf_topic_configure_with(struct hf_client *client, const char *topic,
+                                   const int64_t *check_after, int64_t check_interval_ms,
+                                   unsigned check_max, const int64_t *max_held, unsigned access,
+                                   int64_t dedup_window_ms, struct hf_error *error);
 /* hf_topic_configure_with without `dedup_window_ms`. */
 HF_API int hf_topic_configure(struct hf_client *client, const char *topic,
                               const int64_t *check_after, int64_t check_interval_ms,
@@ -1906,10 +1942,12 @@ HF_API int hf_topic_skip(struct hf_client *client, const char *topic,
  * subscribes, and again with REPLAY. A setting that is absent stays as it is.
  * keep_ms (0 to leave it out): how long a message is kept; 3 days at first.
  * absent_after (NULL to leave it out): time without a consumer after which a group
- * rests; 5 minutes at first, 0 = never. */
-HF_API int hf_topic_keep_history(struct hf_client *client, const char *topic,
-                                 int64_t keep_ms, const int64_t *absent_after,
-                                 struct hf_error *error);
+ * rests; 5 minutes at first, 0 = never. force (0 to leave it out): make the change
+ * even if it deletes stored data. dry_run (0 to leave it out): only check the
+ * request, and change nothing. */
+HF_API int hf_topic_keep_history_with(struct hf_client *client, const char *topic,
+                                      int64_t keep_ms, const int64_t *absent_after,
+                                      int force, int dry_run, struct hf_error *error);
 
 /* Create a topic. It is not an error if the topic exists. reserve (0 to leave it
  * out): for workers: use the reserve of a full cluster or budget. *existed (may be
@@ -1925,12 +1963,14 @@ HF_API int hf_topic_create_with(struct hf_client *client, const char *topic,
  * most prepared messages, that it holds; 0 = no limit, as at first. access (0 to
  * leave it out): who may check, decide and cancel a message: every user with `send`,
  * as at first, or only its publisher. dedup_window_ms (0 to leave it out): how long
- * the dedup id of a publish is remembered, also for stored ids; 5 minutes at first. */
-HF_API int hf_topic_configure_with(struct hf_client *client, const char *topic,
-                                   const int64_t *check_after,
-                                   int64_t check_interval_ms, unsigned check_max,
-                                   const int64_t *max_held, unsigned access,
-                                   int64_t dedup_window_ms, struct hf_error *error);
+ * the dedup id of a publish is remembered, also for stored ids; 5 minutes at first.
+ * force (0 to leave it out): make the change even if it deletes stored data. dry_run
+ * (0 to leave it out): only check the request, and change nothing. */
+HF_API int hf_topic_set_with(struct hf_client *client, const char *topic,
+                             const int64_t *check_after, int64_t check_interval_ms,
+                             unsigned check_max, const int64_t *max_held,
+                             unsigned access, int64_t dedup_window_ms, int force,
+                             int dry_run, struct hf_error *error);
 
 /* Let a final job run although parts did not succeed. The bundle must be closed, and
  * no part may be pending. Fails with BundleEnded if it was cancelled or abandoned. */

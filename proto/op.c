@@ -879,6 +879,13 @@ static int decode_inner(struct decode *d, const struct field *f, void **out)
     return HF_OK;
 }
 
+static void note_presence(const struct field *f, bool *flag)
+{
+    if (f->offset_more != 0) {
+        *flag = true;
+    }
+}
+
 static int decode_field(struct decode *d, const struct field *f, uint8_t *base)
 {
     void *at = base + f->offset;
@@ -891,10 +898,12 @@ static int decode_field(struct decode *d, const struct field *f, uint8_t *base)
     case KIND_U32:
         rc = decode_number(d, f, &number);
         *(uint32_t *)at = (uint32_t)number;
+        note_presence(f, more);
         return rc;
     case KIND_U64:
         rc = decode_number(d, f, &number);
         *(uint64_t *)at = (uint64_t)number;
+        note_presence(f, more);
         return rc;
     case KIND_I64:
         return decode_number(d, f, at);
@@ -1010,7 +1019,9 @@ static int decode_pair(struct decode *d, const struct record *record, uint32_t *
                       "is reserved for use between nodes: omit it");
     }
     *seen |= bit;
-    d->needs = FIELD_LEVEL(f) > d->needs ? FIELD_LEVEL(f) : d->needs;
+    if (FIELD_LEVEL(f) > d->needs && (f->flags & FIELD_HARMLESS_BELOW) == 0) {
+        d->needs = FIELD_LEVEL(f);
+    }
     return decode_field(d, f, base);
 }
 

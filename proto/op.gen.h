@@ -543,9 +543,9 @@ struct op_queue_create {
      * been reset, give it that history. This needs `receive` */
     bool from_first;
     /* with `ensure`: if the queue exists, set the given attributes, except those
-     * that a policy overrides. Without it, they are only for a new queue. A change
-     * that could delete what the queue holds fails with QueueExists */
+     * that a policy overrides. Without it, they are only for a new queue */
     bool update;
+    bool force; /* with `ensure`: make the change even if it deletes stored data */
 };
 
 struct op_queue_set {
@@ -563,6 +563,8 @@ struct op_queue_set {
     /* only in the log: for how many ms leaders have found the queue unused;
      * 0..INT64_MAX */
     uint64_t unused_ms;
+    bool force; /* make the change even if it deletes stored data */
+    bool dry_run; /* only check the request, and change nothing */
 };
 
 struct op_queue_show {
@@ -583,7 +585,8 @@ struct op_queue_list {
 
 struct op_queue_delete {
     struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
-    bool force; /* delete it even if it has messages or is a dead-letter queue */
+    /* delete it even if it has messages or rules, or is a dead-letter queue */
+    bool force;
     /* only in the log: the leader found the queue unused; rejected if it was used
      * since; 0..INT64_MAX */
     uint64_t if_use;
@@ -1132,6 +1135,8 @@ struct op_topic_history {
     /* only in the log: the delayed messages of the history that a TOPIC_RECALL takes
      * back, as ids of 8 bytes; 8..2048 bytes */
     struct slice recalled;
+    bool force; /* make the change even if it deletes stored data */
+    bool dry_run; /* only check the request, and change nothing */
 };
 
 struct op_member_add {
@@ -1222,13 +1227,14 @@ struct op_topic_subscribe {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
     /* name of the queue; it must exist; 1..LIMIT_QUEUE_NAME bytes */
     struct slice queue;
-    struct slice filter; /* tag filter; absent = every message; 0..LIMIT_FILTER bytes */
+    /* tag filter; `*` = every message, as at first; 0..LIMIT_FILTER bytes */
+    struct slice filter;
     bool fallback; /* get only the messages that match no ordinary subscription */
     /* labels to set in the same step, as with TOPIC_LABEL; raw msgpack;
      * 0..LIMIT_LABELS */
     struct slice labels;
     /* a filter expression over attributes, such as `region = 'eu' AND amount > 100`;
-     * absent = none; 0..LIMIT_WHERE bytes */
+     * `*` = none, as at first; 0..LIMIT_WHERE bytes */
     struct slice where;
     /* the one of `labels` that names the subscription: fail with InUse if another
      * subscription of the topic has the same value, or if this one already has a
@@ -1310,8 +1316,8 @@ struct op_recur_set {
     /* cron expression; give this or `every`; 1..LIMIT_CRON bytes (second minute hour
      * day month weekday) */
     struct slice cron;
-    /* with `cron`: a time zone such as `Europe/Berlin`; absent = UTC; 1..LIMIT_ZONE
-     * bytes */
+    /* with `cron`: a time zone such as `Europe/Berlin`; absent = that of the rule
+     * which it replaces, or else UTC; 1..LIMIT_ZONE bytes */
     struct slice zone;
     /* with `zone`: the zone's rules. The node fills this in, and ignores a client's
      * value; 0..LIMIT_ZONE_DATA bytes */
@@ -1348,17 +1354,22 @@ struct op_policy_set {
     /* the queue attributes that matching queues start with; raw msgpack;
      * 0..LIMIT_ATTRIBUTES */
     struct slice attributes;
+    bool has_queues_max;
     /* maximum number of matching queues; 0 = no limit; 0..LIMIT_QUEUES */
     uint32_t queues_max;
+    bool has_priority;
     uint32_t priority; /* the policy with the higher priority wins; 0..255 */
     /* it takes precedence over QUEUE_CREATE and QUEUE_SET; implies `existing` */
     bool override;
     bool existing; /* also change existing queues */
     /* `after` of the previous response; 1..LIMIT_QUEUE_NAME bytes */
     struct slice after;
+    bool has_max_total_bytes;
     /* the budget for all that matching queues and topics store; 0 = none. With it,
      * `limit` also counts topics; 0..INT64_MAX */
     uint64_t max_total_bytes;
+    bool force; /* make the change even if it deletes stored data */
+    bool dry_run; /* only check the request, and change nothing */
 };
 
 struct op_policy_list {
@@ -1685,6 +1696,8 @@ struct op_topic_set {
     /* how long the dedup id of a publish is remembered, also for stored ids; 5
      * minutes at first; 1000..LIMIT_DEDUP_WINDOW_MS */
     int64_t dedup_window_ms;
+    bool force; /* make the change even if it deletes stored data */
+    bool dry_run; /* only check the request, and change nothing */
 };
 
 struct op_explain {
@@ -2240,6 +2253,9 @@ struct op_queue_info {
     uint64_t lag;
     /* it is a consumer group that leaves its topic's subscribers while it is absent */
     bool may_rest;
+    /* a queue that holds dead letters of this one, but is no longer its
+     * `dead_letter` */
+    struct slice former_dead_letter;
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */

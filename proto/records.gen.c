@@ -337,7 +337,11 @@ static const struct field op_queue_create_fields[] = {
     {.number = FIELD_UPDATE, .kind = KIND_BOOL,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(11),
      .offset = offsetof(struct op_queue_create, update), .high = 1,
-     .meaning = "with `ensure`: if the queue exists, set the given attributes, except those that a policy overrides. Without it, they are only for a new queue. A change that could delete what the queue holds fails with QueueExists"},
+     .meaning = "with `ensure`: if the queue exists, set the given attributes, except those that a policy overrides. Without it, they are only for a new queue"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_queue_create, force), .high = 1,
+     .meaning = "with `ensure`: make the change even if it deletes stored data"},
 };
 
 static uint64_t op_queue_create_present(const void *base)
@@ -352,7 +356,8 @@ static uint64_t op_queue_create_present(const void *base)
            (uint64_t)(r->existed) << 4 |
            (uint64_t)(r->reserve) << 5 |
            (uint64_t)(r->from_first) << 6 |
-           (uint64_t)(r->update) << 7;
+           (uint64_t)(r->update) << 7 |
+           (uint64_t)(r->force) << 8;
 }
 
 static const struct field op_queue_set_fields[] = {
@@ -380,6 +385,13 @@ static const struct field op_queue_set_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_queue_set, unused_ms), .high = INT64_MAX,
      .meaning = "only in the log: for how many ms leaders have found the queue unused"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_queue_set, force), .high = 1,
+     .meaning = "make the change even if it deletes stored data"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_queue_set, dry_run), .high = 1,
+     .meaning = "only check the request, and change nothing"},
 };
 
 static uint64_t op_queue_set_present(const void *base)
@@ -392,7 +404,9 @@ static uint64_t op_queue_set_present(const void *base)
            (uint64_t)(r->labels.len > 0) << 2 |
            (uint64_t)(r->if_labels.len > 0) << 3 |
            (uint64_t)(r->if_use != 0) << 4 |
-           (uint64_t)(r->unused_ms != 0) << 5;
+           (uint64_t)(r->unused_ms != 0) << 5 |
+           (uint64_t)(r->force) << 6 |
+           (uint64_t)(r->dry_run) << 7;
 }
 
 static const struct field op_queue_show_fields[] = {
@@ -444,7 +458,7 @@ static const struct field op_queue_delete_fields[] = {
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
     {.number = FIELD_FORCE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_queue_delete, force), .high = 1,
-     .meaning = "delete it even if it has messages or is a dead-letter queue"},
+     .meaning = "delete it even if it has messages or rules, or is a dead-letter queue"},
     {.number = FIELD_IF_VERSION, .kind = KIND_U64,
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(2),
      .offset = offsetof(struct op_queue_delete, if_use), .high = INT64_MAX,
@@ -1570,6 +1584,13 @@ static const struct field op_topic_history_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
      .offset = offsetof(struct op_topic_history, recalled), .low = 8, .high = 2048,
      .meaning = "only in the log: the delayed messages of the history that a TOPIC_RECALL takes back, as ids of 8 bytes"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_topic_history, force), .high = 1,
+     .meaning = "make the change even if it deletes stored data"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_topic_history, dry_run), .high = 1,
+     .meaning = "only check the request, and change nothing"},
 };
 
 static uint64_t op_topic_history_present(const void *base)
@@ -1581,7 +1602,9 @@ static uint64_t op_topic_history_present(const void *base)
            (uint64_t)(r->keep_ms != 0) << 1 |
            (uint64_t)(r->absent_after.set) << 2 |
            (uint64_t)(r->before.set) << 3 |
-           (uint64_t)(r->recalled.data != NULL) << 4;
+           (uint64_t)(r->recalled.data != NULL) << 4 |
+           (uint64_t)(r->force) << 5 |
+           (uint64_t)(r->dry_run) << 6;
 }
 
 static const struct field op_member_add_fields[] = {
@@ -1809,7 +1832,7 @@ static const struct field op_topic_subscribe_fields[] = {
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue; it must exist"},
     {.number = FIELD_FILTER, .kind = KIND_TEXT,
      .offset = offsetof(struct op_topic_subscribe, filter), .high = LIMIT_FILTER,
-     .meaning = "[tag filter](#tag-filters); absent = every message"},
+     .meaning = "[tag filter](#tag-filters); `*` = every message, as at first"},
     {.number = FIELD_FALLBACK, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(2),
      .offset = offsetof(struct op_topic_subscribe, fallback), .high = 1,
      .meaning = "get only the messages that match no ordinary subscription"},
@@ -1819,7 +1842,7 @@ static const struct field op_topic_subscribe_fields[] = {
      .meaning = "labels to set in the same step, as with TOPIC_LABEL"},
     {.number = FIELD_WHERE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_topic_subscribe, where), .high = LIMIT_WHERE,
-     .meaning = "a filter expression over attributes, such as `region = 'eu' AND amount > 100`; absent = none"},
+     .meaning = "a filter expression over attributes, such as `region = 'eu' AND amount > 100`; `*` = none, as at first"},
     {.number = FIELD_UNIQUE_LABEL, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_topic_subscribe, unique_label), .low = 1,
      .high = LIMIT_QUEUE_NAME,
@@ -2014,7 +2037,7 @@ static const struct field op_recur_set_fields[] = {
      .meaning = "cron expression; give this or `every`"},
     {.number = FIELD_ZONE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_recur_set, zone), .low = 1, .high = LIMIT_ZONE,
-     .meaning = "with `cron`: a time zone such as `Europe/Berlin`; absent = UTC"},
+     .meaning = "with `cron`: a time zone such as `Europe/Berlin`; absent = that of the rule which it replaces, or else UTC"},
     {.number = FIELD_ZONE_DATA, .kind = KIND_BYTES,
      .offset = offsetof(struct op_recur_set, zone_data), .high = LIMIT_ZONE_DATA,
      .meaning = "with `zone`: the zone's rules. The node fills this in, and ignores a client's value"},
@@ -2109,10 +2132,13 @@ static const struct field op_policy_set_fields[] = {
      .types = 1u << PACK_NIL | 1u << PACK_BOOL | 1u << PACK_INT | 1u << PACK_TEXT,
      .meaning = "the [queue attributes](#queue-attributes) that matching queues start with"},
     {.number = FIELD_LIMIT, .kind = KIND_U32,
-     .offset = offsetof(struct op_policy_set, queues_max), .high = LIMIT_QUEUES,
+     .offset = offsetof(struct op_policy_set, queues_max),
+     .offset_more = offsetof(struct op_policy_set, has_queues_max),
+     .high = LIMIT_QUEUES,
      .meaning = "maximum number of matching queues; 0 = no limit"},
     {.number = FIELD_PRIORITY, .kind = KIND_U32,
-     .offset = offsetof(struct op_policy_set, priority), .high = 255,
+     .offset = offsetof(struct op_policy_set, priority),
+     .offset_more = offsetof(struct op_policy_set, has_priority), .high = 255,
      .meaning = "the policy with the higher priority wins"},
     {.number = FIELD_OVERRIDE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_policy_set, override), .high = 1,
@@ -2124,8 +2150,17 @@ static const struct field op_policy_set_fields[] = {
      .offset = offsetof(struct op_policy_set, after), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "`after` of the previous response"},
     {.number = FIELD_MAX_TOTAL_BYTES, .kind = KIND_U64, .flags = FIELD_FROM_LEVEL(7),
-     .offset = offsetof(struct op_policy_set, max_total_bytes), .high = INT64_MAX,
+     .offset = offsetof(struct op_policy_set, max_total_bytes),
+     .offset_more = offsetof(struct op_policy_set, has_max_total_bytes),
+     .high = INT64_MAX,
      .meaning = "the [budget](operations/teams.md#budgets) for all that matching queues and topics store; 0 = none. With it, `limit` also counts topics"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_policy_set, force), .high = 1,
+     .meaning = "make the change even if it deletes stored data"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_policy_set, dry_run), .high = 1,
+     .meaning = "only check the request, and change nothing"},
 };
 
 static uint64_t op_policy_set_present(const void *base)
@@ -2135,12 +2170,14 @@ static uint64_t op_policy_set_present(const void *base)
     return 0x0U |
            (uint64_t)(r->pattern.data != NULL) << 0 |
            (uint64_t)(r->attributes.len > 0) << 1 |
-           (uint64_t)(r->queues_max != 0) << 2 |
-           (uint64_t)(r->priority != 0) << 3 |
+           (uint64_t)(r->queues_max != 0 || r->has_queues_max) << 2 |
+           (uint64_t)(r->priority != 0 || r->has_priority) << 3 |
            (uint64_t)(r->override) << 4 |
            (uint64_t)(r->existing) << 5 |
            (uint64_t)(r->after.data != NULL) << 6 |
-           (uint64_t)(r->max_total_bytes != 0) << 7;
+           (uint64_t)(r->max_total_bytes != 0 || r->has_max_total_bytes) << 7 |
+           (uint64_t)(r->force) << 8 |
+           (uint64_t)(r->dry_run) << 9;
 }
 
 static const struct field op_policy_list_fields[] = {
@@ -2976,6 +3013,13 @@ static const struct field op_topic_set_fields[] = {
      .offset = offsetof(struct op_topic_set, dedup_window_ms), .low = 1000,
      .high = LIMIT_DEDUP_WINDOW_MS,
      .meaning = "how long the dedup id of a publish is remembered, also for stored ids; 5 minutes at first"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_topic_set, force), .high = 1,
+     .meaning = "make the change even if it deletes stored data"},
+    {.number = FIELD_DRY_RUN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_topic_set, dry_run), .high = 1,
+     .meaning = "only check the request, and change nothing"},
 };
 
 static uint64_t op_topic_set_present(const void *base)
@@ -2989,7 +3033,9 @@ static uint64_t op_topic_set_present(const void *base)
            (uint64_t)(r->check_max != 0) << 3 |
            (uint64_t)(r->has_max_held) << 4 |
            (uint64_t)(r->access != 0) << 5 |
-           (uint64_t)(r->dedup_window_ms != 0) << 6;
+           (uint64_t)(r->dedup_window_ms != 0) << 6 |
+           (uint64_t)(r->force) << 7 |
+           (uint64_t)(r->dry_run) << 8;
 }
 
 static const struct field op_explain_fields[] = {
@@ -4503,6 +4549,10 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_MAY_REST, .kind = KIND_BOOL,
      .offset = offsetof(struct op_queue_info, may_rest), .high = 1,
      .meaning = "it is a consumer group that leaves its topic's subscribers while it is [absent](rocketmq-reference.md#absent-groups)"},
+    {.number = FIELD_FORMER_DEAD_LETTER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_queue_info, former_dead_letter),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "a queue that holds dead letters of this one, but is no longer its `dead_letter`"},
 };
 
 static uint64_t op_queue_info_present(const void *base)
@@ -4550,7 +4600,8 @@ static uint64_t op_queue_info_present(const void *base)
            (uint64_t)(r->active_bundles != 0) << 37 |
            (uint64_t)(r->stuck_bundles != 0) << 38 |
            (uint64_t)(r->lag != 0) << 39 |
-           (uint64_t)(r->may_rest) << 40;
+           (uint64_t)(r->may_rest) << 40 |
+           (uint64_t)(r->former_dead_letter.data != NULL) << 41;
 }
 
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);

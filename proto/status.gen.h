@@ -45,6 +45,7 @@
     X(HF_E_PUSH_TARGET_CHANGED, -37, "PushTargetChanged", CLIENT, "the push target was changed or removed") \
     X(HF_E_FROZEN, -38, "Frozen", RETRIABLE, "the queue, topic or feature is frozen") \
     X(HF_E_ALREADY_DECIDED, -39, "AlreadyDecided", CLIENT, "the prepared message was decided the other way") \
+    X(HF_E_FORCE_REQUIRED, -40, "ForceRequired", CLIENT, "the change would delete stored data") \
     X(HF_E_BUNDLE_ENDED, -48, "BundleEnded", CLIENT, "the bundle has finished, or was cancelled or abandoned")
 
 #endif

@@ -170,6 +170,10 @@
  *      a GRACE can carry a gap, for which nothing is deleted (seen_time.h)
  *      a message whose `ttl` has ended only through a gap is parked (place.h)
  *      the expiry of a token follows the date (date_offset.h)
+ *      a change of settings that would delete stored data needs `force` (loss.h)
+ *      so does deleting a queue with recurring rules, or a topic with messages in its history
+ *      the limits of a policy, the zone of a rule and the filters of a subscription stay if a request omits them
+ *      a TOPIC_SUBSCRIBE rejects a `where` that compares with a bare word (rules/filter.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

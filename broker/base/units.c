@@ -225,6 +225,20 @@ bool unit_is_dangerous(const char *setting, size_t len, const char *text)
     return false;
 }
 
+bool unit_is_required(const char *setting)
+{
+    static const char *const deleting[] = {"retention",    "retain_acked",
+                                           "keep",         "keep_finished",
+                                           "dedup_window", "delete_unused_after"};
+
+    for (size_t i = 0; i < sizeof deleting / sizeof deleting[0]; i++) {
+        if (strcmp(setting, deleting[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool unit_simplify_waits(const char *text, char *out, size_t size)
 {
     static const char separators[] = " ,";

@@ -57,6 +57,9 @@ bool unit_is_ambiguous(const char *text);
  * too short a time would delete data. */
 bool unit_is_dangerous(const char *setting, size_t len, const char *text);
 #define UNIT_AMBIGUOUS "is ambiguous: write 30d for a month, or 1m for a minute"
+/* Whether JSON must give the attribute or field of this name with a unit. Most other brokers count in
+ * seconds, and here that mistake would delete data a thousand times too early. */
+bool unit_is_required(const char *setting);
 /* Copy a list of waits (`retry_steps`), with each duration as the whole number and single
  * unit that nodes read: "1.5s 1m30s" becomes "1500ms 90s". Other words stay as they are.
  * False: the list is empty or does not fit. */

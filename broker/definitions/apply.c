@@ -29,6 +29,10 @@ static bool send_request(struct definitions *d, const struct change *c, json_t *
     enum op_code op = (enum op_code)json_integer_value(json_array_get(request, 0));
     json_t *fields = definitions_keep(d, json_copy(json_array_get(request, 1)));
 
+    if (d->force && (op == OP_QUEUE_SET || op == OP_POLICY_SET || op == OP_TOPIC_SET ||
+                     op == OP_TOPIC_HISTORY)) {
+        json_object_set_new(fields, "force", json_true());
+    }
     for (;;) {
         json_t *reply = definitions_keep(d, remote_call(d, op, json_incref(fields)));
 

@@ -214,6 +214,11 @@ bool object_check(struct definitions *d, const struct object *o, enum op_code op
 /* Check a request and add it to the change; takes the fields. */
 void change_add(struct definitions *d, struct change *c, enum op_code op,
                 json_t *fields);
+/* Report a problem if the nodes would reject this request for the data that it deletes; takes the
+ * fields. `setting` is one that the request reduces. Nodes below LEVEL_FORCE cannot be asked, so there
+ * `has_data` decides. */
+void change_check_loss(struct definitions *d, const struct change *c, enum op_code op,
+                       json_t *fields, const char *setting, bool has_data);
 /* Report a problem unless the caller has this permission on the name. */
 void object_needs(struct definitions *d, const struct object *o, uint32_t right,
                   const char *name);

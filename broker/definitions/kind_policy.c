@@ -4,6 +4,11 @@
 
 #include <string.h>
 
+/* As in a request, these stay as they are if an entry omits them, and 0 removes one. */
+static const char *const kept_fields[] = {"limit", "max_total_bytes", "priority"};
+
+#define KEPT_FIELDS (sizeof kept_fields / sizeof kept_fields[0])
+
 /* Gives the canonical form of `given`, whose attributes have the values in `config`. A null
  * stays, because it means that the policy sets the default. */
 static json_t *canonical(json_t *given, const struct queue_config *config)
@@ -91,10 +96,25 @@ static bool fetch_policies(struct definitions *d)
     return ok;
 }
 
+static json_t *with_kept_fields(struct definitions *d, const struct object *o)
+{
+    json_t *old = json_object_get(d->have[KIND_POLICY], o->id);
+    json_t *entry = definitions_keep(d, json_copy(o->entry));
+
+    for (size_t i = 0; i < KEPT_FIELDS; i++) {
+        if (json_object_get(entry, kept_fields[i]) == NULL) {
+            json_object_set(entry, kept_fields[i],
+                            json_object_get(old, kept_fields[i]));
+        }
+    }
+    return entry;
+}
+
 static json_t *read_policy(struct definitions *d, const struct object *o)
 {
     json_t *attributes = json_object_get(o->entry, "attributes");
-    json_t *fields = json_copy(o->entry);
+    json_t *entry = with_kept_fields(d, o);
+    json_t *fields = json_copy(entry);
     struct queue_config config;
     struct op_request request;
 
@@ -119,10 +139,9 @@ static json_t *read_policy(struct definitions *d, const struct object *o)
     if (config.value[QUEUE_delay] > config.value[QUEUE_max_delay]) {
         return object_problem(d, o, "delay", "delay is longer than max_delay");
     }
-    fields = definitions_keep(d, json_copy(o->entry));
-    json_object_set_new(fields, "max_total_bytes",
+    json_object_set_new(entry, "max_total_bytes",
                         json_integer((json_int_t)request.policy_set.max_total_bytes));
-    return definitions_keep(d, canonical(fields, &config));
+    return definitions_keep(d, canonical(entry, &config));
 }
 
 static void finish_policies(struct definitions *d)
@@ -147,6 +166,28 @@ static void finish_policies(struct definitions *d)
     }
 }
 
+/* The queues that the policy changes are checked as changes of their own. */
+static void plan_set(struct definitions *d, struct change *c)
+{
+    json_t *fields = json_copy(c->after);
+    json_t *budget = json_object_get(c->after, "max_total_bytes");
+
+    for (size_t i = 0; i < KEPT_FIELDS; i++) {
+        if (json_object_get(c->before, kept_fields[i]) != NULL &&
+            json_object_get(fields, kept_fields[i]) == NULL) {
+            json_object_set_new(fields, kept_fields[i], json_integer(0));
+        }
+    }
+    if (budget != NULL &&
+        !json_equal(budget, json_object_get(c->before, "max_total_bytes"))) {
+        json_t *trial = json_copy(fields);
+
+        json_object_set_new(trial, "attributes", json_object());
+        change_check_loss(d, c, OP_POLICY_SET, trial, "max_total_bytes", false);
+    }
+    change_add(d, c, OP_POLICY_SET, fields);
+}
+
 static void plan_policy(struct definitions *d, struct change *c)
 {
     const char *target =
@@ -168,7 +209,7 @@ static void plan_policy(struct definitions *d, struct change *c)
             object_needs(d, &c->object, RIGHT_SEND, target);
         }
         settings_warn_ineffective(d, c);
-        change_add(d, c, OP_POLICY_SET, json_incref(c->after));
+        plan_set(d, c);
     }
 }
 

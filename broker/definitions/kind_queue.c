@@ -6,6 +6,7 @@
 #include "broker/definitions/labels.h"
 #include "broker/definitions/settings.h"
 #include "proto/push_settings.h"
+#include "raftlog/rules/keeping.h"
 #include "raftlog/rules/pattern.h"
 #include "raftlog/rules/policy_order.h"
 
@@ -81,14 +82,13 @@ static bool add_queue(struct definitions *d, json_t *item, void *ctx)
     if (json_is_true(json_object_get(item, "may_rest"))) {
         note_may_rest(d, name);
     }
-    json_object_set_new(
-        d->counts, name,
-        json_pack("{s:I, s:I, s:I, s:I}", "all",
-                  count_of(item, "ready") + count_of(item, "leased") +
-                      count_of(item, "scheduled") + count_of(item, "parked") +
-                      count_of(item, "acked"),
-                  "parked", count_of(item, "parked"), "acked", count_of(item, "acked"),
-                  "oldest_ready", count_of(item, "oldest_ready")));
+    json_object_set_new(d->counts, name,
+                        json_pack("{s:I, s:I}", "all",
+                                  count_of(item, "ready") + count_of(item, "leased") +
+                                      count_of(item, "scheduled") +
+                                      count_of(item, "parked") +
+                                      count_of(item, "acked"),
+                                  "finished", count_of(item, "finished")));
     return true;
 }
 
@@ -447,38 +447,20 @@ static void check_target(struct definitions *d, const struct change *c)
     }
 }
 
-/* 0 stands for no limit. */
-static bool is_tighter(const struct queue_config *before,
-                       const struct queue_config *after, enum queue_attribute a)
-{
-    return after->value[a] != 0 &&
-           (before->value[a] == 0 || after->value[a] < before->value[a]);
-}
-
+/* This also covers what a policy changes, so it asks about all differences. */
 static void check_losses(struct definitions *d, const struct change *c,
                          const struct queue_config *before,
                          const struct queue_config *after)
 {
-    json_t *counts = json_object_get(d->counts, c->object.id);
-    const char *cause = NULL;
+    const enum queue_attribute reduced = keeping_first_reduced(before, after);
+    const json_t *counts = json_object_get(d->counts, c->object.id);
 
-    if (is_tighter(before, after, QUEUE_retention) &&
-        after->value[QUEUE_on_expire] == EXPIRE_DELETES &&
-        (count_of(counts, "oldest_ready") >= after->value[QUEUE_retention] ||
-         count_of(counts, "parked") > 0)) {
-        cause = "retention";
-    } else if (count_of(counts, "acked") > 0 &&
-               after->value[QUEUE_retain_acked] < before->value[QUEUE_retain_acked]) {
-        cause = "retain_acked";
-    } else if (count_of(counts, "acked") > 0 &&
-               is_tighter(before, after, QUEUE_retain_acked_bytes)) {
-        cause = "retain_acked_bytes";
-    }
-    if (cause != NULL && !d->force) {
-        object_problem(
-            d, &c->object, cause,
-            "lowering %s can delete messages in the queue: add --force to accept that",
-            cause);
+    if (reduced != QUEUE_ATTRIBUTES) {
+        change_check_loss(d, c, OP_QUEUE_SET,
+                          json_pack("{s:s, s:o}", "queue", c->object.id, "attributes",
+                                    settings_difference(after, before)),
+                          queue_attribute_info(reduced)->name,
+                          count_of(counts, "all") + count_of(counts, "finished") > 0);
     }
 }
 

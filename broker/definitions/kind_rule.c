@@ -368,6 +368,19 @@ static void check_message(struct definitions *d, const struct change *c,
     }
 }
 
+/* Gives the fields of RECUR_SET, which keeps a zone that it omits. */
+static json_t *replacing_fields(const struct change *c)
+{
+    json_t *fields = json_copy(c->after);
+
+    if (json_object_get(c->before, "zone") != NULL &&
+        json_object_get(fields, "cron") != NULL &&
+        json_object_get(fields, "zone") == NULL) {
+        json_object_set_new(fields, "zone", json_string("UTC"));
+    }
+    return fields;
+}
+
 static void plan_rule(struct definitions *d, struct change *c)
 {
     struct op_request request;
@@ -385,7 +398,7 @@ static void plan_rule(struct definitions *d, struct change *c)
     if (object_check(d, &c->object, OP_RECUR_SET, json_incref(c->after), &request)) {
         check_times(d, &c->object, &request.recur_set);
         check_message(d, c, request.recur_set.template);
-        change_add(d, c, OP_RECUR_SET, json_incref(c->after));
+        change_add(d, c, OP_RECUR_SET, replacing_fields(c));
     }
 }
 

@@ -1,9 +1,11 @@
 /* kind_topic.c: topics and their subscriptions in a file of definitions. */
 #include "broker/base/format_filter.h"
 #include "broker/base/invisible.h"
+#include "broker/base/units.h"
 #include "broker/definitions/labels.h"
 #include "broker/definitions/settings.h"
 #include "raftlog/rules/filter.h"
+#include "raftlog/rules/keeping.h"
 
 #include <string.h>
 
@@ -194,26 +196,19 @@ static bool read_history(struct definitions *d, const struct object *o, json_t *
 {
     json_t *old = json_object_get(d->have[KIND_TOPIC], o->id);
     json_t *fields = definitions_keep(d, history_fields(o->id, old));
-    struct op_request before;
     struct op_request after;
 
     json_object_update_new(fields, history_fields(o->id, o->entry));
     if (json_object_size(fields) == 1) {
         return true;
     }
-    if (!object_check(d, o, OP_TOPIC_HISTORY, history_fields(o->id, old), &before) ||
-        !object_check(d, o, OP_TOPIC_HISTORY, json_incref(fields), &after)) {
+    if (!object_check(d, o, OP_TOPIC_HISTORY, json_incref(fields), &after)) {
         return false;
     }
     const struct op_topic_history *wanted = &after.topic_history;
     const int64_t keep_ms =
         wanted->keep_ms != 0 ? wanted->keep_ms : LIMIT_HISTORY_KEEP_DEFAULT_MS;
 
-    if (keep_ms < before.topic_history.keep_ms && !d->force) {
-        object_problem(d, o, "keep",
-                       "lowering keep can delete messages in the history: add --force "
-                       "to accept that");
-    }
     set_history(topic, keep_ms,
                 wanted->absent_after.set ? wanted->absent_after.value
                                          : LIMIT_ABSENT_AFTER_DEFAULT_MS);
@@ -267,6 +262,13 @@ static void plan_delete(struct definitions *d, struct change *c)
                json_pack("{s:s, s:b}", "topic", name, "force", d->force));
 }
 
+static int64_t duration_ms(const json_t *topic, const char *setting)
+{
+    int64_t ms = 0;
+
+    return unit_read_duration(definitions_text(topic, setting), &ms) ? ms : 0;
+}
+
 static void plan_history(struct definitions *d, struct change *c, const char *name)
 {
     json_t *set = definitions_keep(d, history_fields(name, c->after));
@@ -282,6 +284,10 @@ static void plan_history(struct definitions *d, struct change *c, const char *na
     /* Any `keep` also replaces the longer period of a topic that awaits its first subscriber. */
     if (json_equal(json_object_get(set, "keep"), old_keep)) {
         json_object_del(set, "keep");
+    }
+    if (c->before != NULL && json_object_get(set, "keep") != NULL) {
+        change_check_loss(d, c, OP_TOPIC_HISTORY, json_incref(set), "keep",
+                          duration_ms(set, "keep") < duration_ms(c->before, "keep"));
     }
     change_add(d, c, OP_TOPIC_HISTORY, json_incref(set));
 }
@@ -301,6 +307,9 @@ static void plan_topic(struct definitions *d, struct change *c)
         change_add(d, c, OP_TOPIC_CREATE, json_pack("{s:s}", "topic", name));
     }
     set = definitions_keep(d, set_fields(name, c->before, c->after));
+    if (c->before != NULL && json_object_get(set, "dedup_window") != NULL) {
+        change_check_loss(d, c, OP_TOPIC_SET, json_incref(set), "dedup_window", false);
+    }
     if (json_object_size(set) > 1) {
         change_add(d, c, OP_TOPIC_SET, json_incref(set));
     }
@@ -420,6 +429,26 @@ static void check_filter(struct definitions *d, const struct object *o,
     }
 }
 
+/* Gives the fields of TOPIC_SUBSCRIBE. From LEVEL_FORCE on, it keeps a filter that it omits. */
+static json_t *replacing_fields(struct definitions *d, const struct change *c)
+{
+    static const char *const filters[] = {"filter", "where"};
+    json_t *fields = subscribe_fields(c->object.parent, c->after);
+    const char *where = definitions_text(c->after, "where");
+    struct op_error error = {0};
+
+    for (size_t i = 0; i < 2 && d->level >= LEVEL_FORCE; i++) {
+        if (json_object_get(c->before, filters[i]) != NULL &&
+            json_object_get(c->after, filters[i]) == NULL) {
+            json_object_set_new(fields, filters[i], json_string("*"));
+        }
+    }
+    if (filter_check_bare_words(&d->arena, slice_text(where), &error) != HF_OK) {
+        object_rejected(d, &c->object, &error);
+    }
+    return fields;
+}
+
 static void plan_subscription(struct definitions *d, struct change *c)
 {
     const struct object *o = &c->object;
@@ -437,7 +466,7 @@ static void plan_subscription(struct definitions *d, struct change *c)
         check_filter(d, o, filter);
     }
     object_needs(d, o, RIGHT_MANAGE, queue);
-    change_add(d, c, OP_TOPIC_SUBSCRIBE, subscribe_fields(o->parent, c->after));
+    change_add(d, c, OP_TOPIC_SUBSCRIBE, replacing_fields(d, c));
     plan_labels(d, c, o->parent, queue);
     if (is_skippable(c->before) != is_skippable(c->after)) {
         change_add(d, c, OP_TOPIC_SKIP,

@@ -1,6 +1,7 @@
 /* plan.c: find the entries of the file, compare them with the cluster, and order the
  * changes. Nothing here knows a particular kind of object. */
 #include "broker/definitions/definitions.h"
+#include "raftlog/rules/keeping.h"
 #include "broker/json/json_fields.h"
 
 #include <stdlib.h>
@@ -210,6 +211,36 @@ void change_add(struct definitions *d, struct change *c, enum op_code op,
             "this needs cluster level %u, and the cluster has %u: upgrade all "
             "nodes, then run 'holdfast cluster upgrade'",
             request.level, d->level);
+    }
+}
+
+void change_check_loss(struct definitions *d, const struct change *c, enum op_code op,
+                       json_t *fields, const char *setting, bool has_data)
+{
+    static const char advice[] = "use 'holdfast apply --force' to accept that";
+    json_t *trial = definitions_keep(d, json_copy(fields));
+
+    json_decref(fields);
+    if (d->force) {
+        return;
+    }
+    if (d->level < LEVEL_FORCE) {
+        if (has_data) {
+            object_problem(d, &c->object, setting, "this %s can delete stored data: %s",
+                           setting, advice);
+        }
+        return;
+    }
+    /* Any other error may end with an earlier change, and otherwise stops the real request. */
+    json_object_set_new(trial, "dry_run", json_true());
+    if (definitions_keep(d, remote_call(d, op, json_incref(trial))) == NULL &&
+        d->error.status == HF_E_FORCE_REQUIRED) {
+        const char *sentence = d->error.sentence;
+        const char *end = strstr(sentence, ": "); /* The node's own advice follows. */
+
+        object_problem(d, &c->object, d->error.element, "%.*s: %s",
+                       (int)(end != NULL ? (size_t)(end - sentence) : strlen(sentence)),
+                       sentence, advice);
     }
 }
 

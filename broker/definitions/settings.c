@@ -58,8 +58,7 @@ static void report(struct definitions *d, const struct object *o, json_t *attrib
                                    : "is not a size like 65536, \"64KiB\" or \"1MB\"");
 }
 
-/* Most other brokers count in seconds, and a retention in seconds would delete messages a
- * thousand times too early. */
+/* Most other brokers count in seconds. The settings that delete data are rejected without a unit. */
 static void doubt_seconds(struct definitions *d, const struct object *o,
                           json_t *attributes)
 {
@@ -114,9 +113,14 @@ void settings_load(struct definitions *d, json_t *attributes,
     queue_config_defaults(config, d->level);
     for (enum queue_attribute a = 0; a < QUEUE_ATTRIBUTES; a++) {
         const struct queue_attribute_info *info = queue_attribute_info(a);
+        json_t *value = json_object_get(attributes, info->name);
 
+        /* A response has plain milliseconds, where a request may need a unit. */
         if (info->level <= d->level) {
-            json_object_set(known, info->name, json_object_get(attributes, info->name));
+            json_object_set_new(known, info->name,
+                                info->type == ATTRIBUTE_MS && json_is_integer(value)
+                                    ? definitions_duration(json_integer_value(value))
+                                    : json_incref(value));
         }
     }
     arena_init(&arena, LIMIT_BATCH_BYTES);

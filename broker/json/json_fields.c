@@ -176,6 +176,19 @@ static bool is_seconds(const json_t *value, int64_t *seconds)
     return unit_is_seconds(*seconds);
 }
 
+static bool lacks_unit(const char *setting, const json_t *value)
+{
+    return unit_is_required(setting) && json_number_value(value) > 0;
+}
+
+static int refuse_bare_number(struct writer *w, const char *setting,
+                              const json_t *value)
+{
+    return refuse(w, setting,
+                  "%s needs a unit: write \"%.15gs\" for seconds, or \"%.15gms\"",
+                  setting, json_number_value(value), json_number_value(value));
+}
+
 /* A number, or a text that stands for one. */
 static int read_number(struct writer *w, const struct field *f, const char *name,
                        const json_t *value, int64_t *out)
@@ -188,6 +201,9 @@ static int read_number(struct writer *w, const struct field *f, const char *name
     }
     if (field_is_time(f) && is_seconds(value, &seconds)) {
         return refuse(w, name, "%s " UNIT_SECONDS_FORMAT, name, seconds, seconds);
+    }
+    if (field_is_duration(f) && lacks_unit(field_name(f->number), value)) {
+        return refuse_bare_number(w, field_name(f->number), value);
     }
     if (read_whole(value, field_is_time(f) || field_is_duration(f), out)) {
         return HF_OK;
@@ -292,6 +308,10 @@ static int write_map(struct writer *w, const struct field *f, const char *name,
     pack_map(&w->out, (uint32_t)json_object_size(object));
     json_object_keylen_foreach((json_t *)(uintptr_t)object, key, key_len, value)
     {
+        if (f->number == FIELD_ATTRIBUTES && !api_is_message_attributes(f) &&
+            lacks_unit(key, value)) {
+            return refuse_bare_number(w, key, value);
+        }
         pack_text(&w->out, slice_of(key, key_len));
         switch (json_typeof(value)) {
         case JSON_STRING:

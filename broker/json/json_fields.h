@@ -6,7 +6,7 @@
  *   number, boolean, text      as they are; a number whose values have names by its name,
  *                              too, a sum of such by an array of names
  *   a time or duration         a number of milliseconds; in requests also a text as
- *                              "2031-01-01T00:00:00Z", "3d"
+ *                              "2031-01-01T00:00:00Z", "3d". See unit_is_required
  *   `body`, `data`, `payload`, text; bytes that are no text: "body_base64" and so on
  *   `tag`, `group`
  *   a message's `attributes`   see broker/message/view_json.h; responses may add "encoded".

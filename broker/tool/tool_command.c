@@ -47,11 +47,18 @@ static const struct tool_flag look_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+#define FORCE_FLAG {"force", NULL, false, "make the change even if it deletes stored data"}
+
 static const struct tool_flag queue_set_flags[] = {
     {"set", "NAME=VALUE", true, "set an attribute, like a NAME=VALUE argument"},
-    {"dry-run", NULL, false,
-     "only show what a shorter retention would delete; nothing is changed or "
-     "validated"},
+    FORCE_FLAG,
+    {"dry-run", NULL, false, "only check the change, and do not make it"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag queue_ensure_flags[] = {
+    {"set", "NAME=VALUE", true, "set an attribute, like a NAME=VALUE argument"},
+    FORCE_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -62,8 +69,8 @@ static const struct tool_flag queue_create_flags[] = {
 };
 
 static const struct tool_flag queue_delete_flags[] = {
-    {"force", NULL, false, "delete the queue even if it has messages, including "
-                           "retained acked ones"},
+    {"force", NULL, false, "delete the queue even if it has messages, retained "
+                           "acked ones or recurring rules"},
     {NULL, NULL, false, NULL},
 };
 
@@ -475,7 +482,8 @@ static const struct tool_flag recur_set_flags[] = {
      "send on a cron schedule: '[second] minute hour day month weekday', or a "
      "shortcut such as @daily. Each field is *, a number, a-b, */n or a "
      "comma-separated list. L means the last day of the month"},
-    {"zone", "ZONE", false, "time zone for --cron, such as Europe/Berlin (default: UTC)"},
+    {"zone", "ZONE", false, "time zone for --cron, such as Europe/Berlin (default: that of the "
+                            "rule which it replaces, or UTC)"},
     {"catch-up", "MODE", false,
      "how many of the runs that were missed during an outage to send: skip (none), "
      "one or all (default: one)"},
@@ -716,12 +724,13 @@ static const struct tool_flag key_create_flags[] = {
 };
 
 static const struct tool_flag topic_delete_flags[] = {
-    {"force", NULL, false, "delete the topic even if it has subscriptions"},
+    {"force", NULL, false, "delete the topic even if it has subscriptions or holds messages"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag group_create_flags[] = {
     {"fifo", NULL, false, "push consumers process each message group in order"},
+    FORCE_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -746,7 +755,7 @@ static const struct tool_flag topic_subscribe_flags[] = {
     {"fallback", NULL, false, "receive only the messages that match no regular "
                               "subscription"},
     {"filter", "EXPR", false, "only messages with a matching tag, such as 'a' or 'a "
-                              "|| b' (default: all messages)"},
+                              "|| b' (all messages at first)"},
     {"where", "EXPR", false,
      "only messages whose attributes match, such as \"region = 'eu' AND amount > 100\""},
     {NULL, NULL, false, NULL},
@@ -757,18 +766,19 @@ static const struct tool_flag apply_flags[] = {
     {"check", NULL, false, "like --dry-run, but exit with 1 if there is a difference"},
     {"prune", NULL, false, "delete objects that are missing from the sections in the "
                            "file"},
-    {"force", NULL, false, "allow changes that delete messages"},
+    {"force", NULL, false, "allow changes that delete stored data"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag policy_flags[] = {
     {"max-queues", "N", false, "allow at most N queues that match the pattern; with "
-                               "--max-total-bytes, topics count too"},
+                               "--max-total-bytes, topics count too; 0 = no limit"},
     {"max-total-bytes", "SIZE", false, "the budget for all that matching queues and "
-                                       "topics store, such as 10GiB"},
+                                       "topics store, such as 10GiB; 0 = none"},
     {"priority", "N", false, "0 to 255; the policy with the higher priority wins, "
-                             "then the one with the longer pattern (default: 0)"},
+                             "then the one with the longer pattern (0 at first)"},
     {"existing", NULL, false, "also apply the policy to existing queues"},
+    FORCE_FLAG,
     {"override", NULL, false, "take precedence over 'queue create' and 'queue set'; "
                               "implies --existing"},
     {NULL, NULL, false, NULL},
@@ -799,14 +809,14 @@ const struct tool_command tool_commands[] = {
      queue_create_flags, tool_queue_create},
     {"queue ensure", "QUEUE [NAME=VALUE...]", 1, 65, "create a queue, or set its attributes",
      "The attributes are the same as for 'queue create'. If the queue exists, those that you "
-     "name are set, unless that could delete messages. While nothing differs, the permission "
+     "name are set, unless that would delete stored data. While nothing differs, the permission "
      "to send or receive is enough. Use this command in start-up scripts.",
-     queue_create_flags, tool_queue_ensure},
+     queue_ensure_flags, tool_queue_ensure},
     {"queue set", "QUEUE NAME=VALUE...", 1, 65, "change a queue's attributes",
      "The attributes are the same as for 'queue create', and changes take effect "
      "immediately. NAME= resets an attribute to its default. label.NAME=TEXT "
-     "attaches a label to the queue. A shorter retention also applies to existing "
-     "messages, so the command warns if it deletes any.", queue_set_flags, tool_queue_set},
+     "attaches a label to the queue. A change that would delete stored data, such as "
+     "a shorter retention, needs --force.", queue_set_flags, tool_queue_set},
     {"queue show", "QUEUE", 1, 1, "show a queue's attributes and counters", NULL, look_flags,
      tool_queue_show},
     {"queue list", "[PREFIX]", 0, 1, "list queues", NULL, look_flags,
@@ -1060,7 +1070,8 @@ const struct tool_command tool_commands[] = {
     GENERATED_REDRIVE_COMMANDS
     {"policy set", "PATTERN [NAME=VALUE...]", 1, 65, "set attributes for queues by name "
                                               "pattern",
-     "Replaces any policy with the same pattern. By default, a policy applies only "
+     "Replaces the attributes of any policy with the same pattern. Its limits and its "
+     "priority stay unless you name them. By default, a policy applies only "
      "to queues that are created later, and attributes given to 'queue create' take "
      "precedence. Use --existing and --override to change that.",
      policy_flags, tool_policy_set},
@@ -1106,7 +1117,8 @@ const struct tool_command tool_commands[] = {
      look_flags, tool_topic_show},
     {"topic subscribe", "TOPIC QUEUE", 2, 2, "subscribe a queue to a topic",
      "The queue gets a copy of every matching message that is published to the "
-     "topic. Subscribing again replaces both filters.", topic_subscribe_flags,
+     "topic. Subscribing again replaces the filters that you name, and '*' removes one.",
+     topic_subscribe_flags,
      tool_topic_subscribe},
     {"topic commit", "TOPIC ID", 2, 2, "deliver a prepared message to the subscribers",
      "ID is what 'publish --prepare' printed. Repeating the command within five minutes "

@@ -101,6 +101,8 @@ void tool_write_man(FILE *out);
 const char *tool_flag(const struct tool *t, const char *name);
 /* The n-th value (from 0) of one that may be given more than once. */
 const char *tool_flag_at(const struct tool *t, const char *name, unsigned n);
+/* The flags --force and --dry-run, as a sum of enum hf_change_flag. */
+unsigned tool_change_flags(const struct tool *t);
 
 /* A flag's number, duration or time. True: it was not given (*has is false) or is
  * sound. False: it was complained about; return TOOL_USAGE. */

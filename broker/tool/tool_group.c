@@ -26,6 +26,7 @@ struct group {
     char held[LIMIT_QUEUE_NAME + sizeof GROUP_HELD_SUFFIX];
     struct hf_attribute given[GIVEN_MAX];
     size_t given_count;
+    unsigned change_flags;
     bool was_expiring, could_rest;
     struct hf_error error;
 };
@@ -177,7 +178,8 @@ static int create_queues(struct group *g, int *existed)
         rc = end_expiry(g);
     }
     if (rc == HF_OK && *existed && g->given_count > 0) {
-        rc = hf_queue_set(g->client, g->queue, g->given, g->given_count, &g->error);
+        rc = hf_queue_set_with(g->client, g->queue, g->given, g->given_count,
+                               g->change_flags, &g->error);
     }
     if (rc == HF_OK) {
         ineffective_warn(stderr, g->client, g->queue, g->given, g->given_count);
@@ -222,7 +224,7 @@ static int take_held(struct group *g)
 
 int tool_group_create(struct tool *t)
 {
-    struct group g = {0};
+    struct group g = {.change_flags = tool_change_flags(t)};
     struct hf_topics *shown;
     int existed = 0;
     int rc;

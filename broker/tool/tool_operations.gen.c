@@ -37,6 +37,8 @@ const struct tool_flag tool_topic_history_flags[] = {
     {"keep", "DURATION", false, "how long a message is kept; 3 days at first"},
     {"absent-after", "DURATION", false,
      "time without a consumer after which a group rests; 5 minutes at first, 0 = never"},
+    {"force", NULL, false, "make the change even if it deletes stored data"},
+    {"dry-run", NULL, false, "only check the request, and change nothing"},
     {NULL, NULL, false, NULL},
 };
 
@@ -48,6 +50,8 @@ int tool_topic_history(struct tool *t)
          .high = LIMIT_RETENTION_MAX_MS},
         {.name = "absent-after", .type = TOOL_PLAIN_DURATION, .is_flag = true,
          .low = 0, .high = LIMIT_RETENTION_MAX_MS},
+        {.name = "force", .type = TOOL_PLAIN_BOOL, .is_flag = true},
+        {.name = "dry-run", .type = TOOL_PLAIN_BOOL, .is_flag = true},
         {.name = NULL},
     };
     struct hf_error error;
@@ -55,9 +59,10 @@ int tool_topic_history(struct tool *t)
     if (!tool_plain_read(t, in) || tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_topic_keep_history(tool_client(t), in[0].text, in[1].number,
-                              in[2].text != NULL ? &in[2].number : NULL,
-                              &error) != HF_OK) {
+    if (hf_topic_keep_history_with(tool_client(t), in[0].text, in[1].number,
+                                   in[2].text != NULL ? &in[2].number : NULL,
+                                   in[3].text != NULL, in[4].text != NULL,
+                                   &error) != HF_OK) {
         return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
     }
     const struct tool_plain_result out[] = {
@@ -99,6 +104,8 @@ const struct tool_flag tool_topic_set_flags[] = {
     {"access", "WORD", false, "one of shared, publisher"},
     {"dedup-window", "DURATION", false,
      "how long the dedup id of a publish is remembered, also for stored ids; 5 minutes at first"},
+    {"force", NULL, false, "make the change even if it deletes stored data"},
+    {"dry-run", NULL, false, "only check the request, and change nothing"},
     {NULL, NULL, false, NULL},
 };
 
@@ -118,6 +125,8 @@ int tool_topic_set(struct tool *t)
          .high = 2, .words = "shared|publisher"},
         {.name = "dedup-window", .type = TOOL_PLAIN_DURATION, .is_flag = true,
          .low = 1000, .high = LIMIT_DEDUP_WINDOW_MS},
+        {.name = "force", .type = TOOL_PLAIN_BOOL, .is_flag = true},
+        {.name = "dry-run", .type = TOOL_PLAIN_BOOL, .is_flag = true},
         {.name = NULL},
     };
     struct hf_error error;
@@ -125,12 +134,12 @@ int tool_topic_set(struct tool *t)
     if (!tool_plain_read(t, in) || tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_topic_configure_with(tool_client(t), in[0].text,
-                                in[1].text != NULL ? &in[1].number : NULL,
-                                in[2].number, (unsigned)in[3].number,
-                                in[4].text != NULL ? &in[4].number : NULL,
-                                (unsigned)in[5].number, in[6].number,
-                                &error) != HF_OK) {
+    if (hf_topic_set_with(tool_client(t), in[0].text,
+                          in[1].text != NULL ? &in[1].number : NULL,
+                          in[2].number, (unsigned)in[3].number,
+                          in[4].text != NULL ? &in[4].number : NULL,
+                          (unsigned)in[5].number, in[6].number,
+                          in[7].text != NULL, in[8].text != NULL, &error) != HF_OK) {
         return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
     }
     const struct tool_plain_result out[] = {

@@ -85,6 +85,9 @@ static void print_json(const struct tool *t, const char *subject, const char *do
 int tool_plain_print(const struct tool *t, const char *subject, const char *done,
                      const struct tool_plain_result *results)
 {
+    if (tool_flag(t, "dry-run") != NULL) {
+        done = "stays as it is (dry run)";
+    }
     if (t->json) {
         print_json(t, subject, done, results);
         return TOOL_DONE;

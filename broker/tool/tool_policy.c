@@ -2,7 +2,6 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_ineffective.h"
-#include "broker/tool/tool_retention.h"
 #include "proto/limits.h"
 
 #include <inttypes.h>
@@ -83,30 +82,14 @@ static void print_stored(const struct tool *t, const struct hf_policy *policy,
     }
 }
 
-/* A policy is replaced as a whole, so a forgotten flag removes its budget. */
-static void warn_of_lost_budget(const struct hf_policies *before,
-                                const struct hf_policy *policy)
-{
-    for (size_t i = 0; before != NULL && i < before->count; i++) {
-        if (strcmp(before->items[i].pattern, policy->pattern) == 0 &&
-            !before->items[i].override == !policy->override &&
-            hf_policy_max_total_bytes(before, i) > 0) {
-            (void)fprintf(stderr,
-                          "warning: the previous policy had --max-total-bytes %" PRIu64
-                          ", which no longer applies\n",
-                          hf_policy_max_total_bytes(before, i));
-        }
-    }
-}
-
 static int store(struct tool *t, struct hf_policy *policy, uint64_t max_total_bytes,
-                 bool existing, const char *outcome)
+                 unsigned flags, const char *outcome)
 {
     struct hf_client *client = tool_client(t);
     struct hf_policies *before = NULL;
     struct hf_error error;
-    uint64_t changed;
-    uint64_t skipped;
+    uint64_t changed = 0;
+    uint64_t skipped = 0;
 
     if (client == NULL) {
         return TOOL_USAGE;
@@ -114,21 +97,16 @@ static int store(struct tool *t, struct hf_policy *policy, uint64_t max_total_by
     policy->pattern = t->words[0];
     policy->override = tool_flag(t, "override") != NULL;
     if (hf_policy_list(client, NULL, &before, &error) != HF_OK ||
-        hf_policy_set_budget(client, policy, max_total_bytes, existing, &changed,
-                             &skipped, &error) != HF_OK) {
+        hf_policy_set_with(client, policy, max_total_bytes, flags, &changed, &skipped,
+                           &error) != HF_OK) {
         hf_policies_free(before);
+        if (changed > 0) {
+            (void)fprintf(stderr, "queues changed before the error: %" PRIu64 "\n",
+                          changed);
+        }
         return tool_refused(t, NULL, &error);
     }
-    if (changed > 0 &&
-        retention_ms_of(policy->attributes, policy->attribute_count) != 0) {
-        (void)fputs("warning: in the changed queues, messages older than this "
-                    "retention expire immediately\n",
-                    stderr);
-    }
     ineffective_warn(stderr, client, NULL, policy->attributes, policy->attribute_count);
-    if (max_total_bytes == 0) {
-        warn_of_lost_budget(before, policy);
-    }
     print_stored(t, policy, before, outcome, changed, skipped);
     hf_policies_free(before);
     return TOOL_DONE;
@@ -142,15 +120,16 @@ int tool_policy_set(struct tool *t)
     int64_t max_total_bytes = 0;
     int64_t priority = 0;
     struct hf_policy policy = {.attributes = attributes};
+    const bool has_budget = tool_flag(t, "max-total-bytes") != NULL;
     bool limited;
     bool ranked;
 
-    if (!tool_flag_number(t, "max-queues", 1, LIMIT_QUEUES, &limited, &queues_max) ||
+    if (!tool_flag_number(t, "max-queues", 0, LIMIT_QUEUES, &limited, &queues_max) ||
         !tool_flag_bytes(t, "max-total-bytes", INT64_MAX, &max_total_bytes) ||
         !tool_flag_number(t, "priority", 0, 255, &ranked, &priority)) {
         return TOOL_USAGE;
     }
-    if (t->word_count == 1 && !limited && max_total_bytes == 0) {
+    if (t->word_count == 1 && !limited && !has_budget) {
         return tool_usage(t, "specify at least one NAME=VALUE or --max-queues or "
                              "--max-total-bytes");
     }
@@ -162,15 +141,19 @@ int tool_policy_set(struct tool *t)
     policy.attribute_count = t->word_count - 1;
     policy.queues_max = (unsigned)queues_max;
     policy.priority = (unsigned)priority;
-    return store(t, &policy, (uint64_t)max_total_bytes,
-                 tool_flag(t, "existing") != NULL, "has its policy");
+    return store(
+        t, &policy, (uint64_t)max_total_bytes,
+        tool_change_flags(t) | (tool_flag(t, "existing") != NULL ? HF_EXISTING : 0U) |
+            (limited ? HF_SETS_QUEUES_MAX : 0U) | (ranked ? HF_SETS_PRIORITY : 0U) |
+            (has_budget ? HF_SETS_BUDGET : 0U),
+        "has its policy");
 }
 
 int tool_policy_remove(struct tool *t)
 {
     struct hf_policy none = {0};
 
-    return store(t, &none, 0, false,
+    return store(t, &none, 0, 0,
                  tool_flag(t, "override") != NULL ? "has no overriding policy"
                                                   : "has no ordinary policy");
 }

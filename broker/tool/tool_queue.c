@@ -5,7 +5,6 @@
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
 #include "broker/tool/tool_ineffective.h"
-#include "broker/tool/tool_retention.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -42,7 +41,7 @@ static int read_attributes(struct tool *t, struct hf_attribute *out, size_t *cou
     return TOOL_DONE;
 }
 
-static int create_with(struct tool *t, __typeof__(hf_queue_create) *create)
+static int create(struct tool *t, bool ensures)
 {
     struct hf_attribute attributes[ATTRIBUTES_MAX];
     struct hf_client *client = tool_client(t);
@@ -54,7 +53,10 @@ static int create_with(struct tool *t, __typeof__(hf_queue_create) *create)
     if (rc != TOOL_DONE || client == NULL) {
         return TOOL_USAGE;
     }
-    if (create(client, t->words[0], attributes, count, &existed, &error) != HF_OK) {
+    rc = ensures ? hf_queue_ensure_with(client, t->words[0], attributes, count,
+                                        tool_change_flags(t), &existed, &error)
+                 : hf_queue_create(client, t->words[0], attributes, count, &existed, &error);
+    if (rc != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     ineffective_warn(stderr, client, t->words[0], attributes, count);
@@ -68,18 +70,17 @@ static int create_with(struct tool *t, __typeof__(hf_queue_create) *create)
 
 int tool_queue_create(struct tool *t)
 {
-    return create_with(t, hf_queue_create);
+    return create(t, false);
 }
 
 int tool_queue_ensure(struct tool *t)
 {
-    return create_with(t, hf_queue_ensure);
+    return create(t, true);
 }
 
 int tool_queue_set(struct tool *t)
 {
     bool dry_run = tool_flag(t, "dry-run") != NULL;
-    struct hf_queues *before = NULL;
     struct hf_attribute attributes[ATTRIBUTES_MAX];
     struct hf_client *client = tool_client(t);
     struct hf_error error;
@@ -92,20 +93,10 @@ int tool_queue_set(struct tool *t)
     if (count == 0) {
         return tool_usage(t, "specify at least one NAME=VALUE");
     }
-    /* A user who may change the queue but not look at it gets no warning. */
-    if ((dry_run || retention_ms_of(attributes, count) != 0) &&
-        hf_queue_show(client, t->words[0], &before, &error) != HF_OK &&
-        (dry_run || error.status != HF_E_ACCESS_DENIED)) {
+    if (hf_queue_set_with(client, t->words[0], attributes, count, tool_change_flags(t),
+                          &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    if (!dry_run && hf_queue_set(client, t->words[0], attributes, count, &error) != HF_OK) {
-        hf_queues_free(before);
-        return tool_refused(t, t->words[0], &error);
-    }
-    if (before != NULL && before->count == 1) {
-        retention_warn(stderr, &before->items[0], attributes, count);
-    }
-    hf_queues_free(before);
     if (!dry_run) {
         ineffective_warn(stderr, client, t->words[0], attributes, count);
     }

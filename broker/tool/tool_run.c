@@ -211,6 +211,12 @@ int tool_failed(const struct tool *t, const char *why, const char *what_to_do)
 
 /* ---- flags ---- */
 
+unsigned tool_change_flags(const struct tool *t)
+{
+    return (tool_flag(t, "force") != NULL ? HF_FORCE : 0U) |
+           (tool_flag(t, "dry-run") != NULL ? HF_DRY_RUN : 0U);
+}
+
 const char *tool_flag_at(const struct tool *t, const char *name, unsigned n)
 {
     for (unsigned i = 0; i < t->given_count; i++) {

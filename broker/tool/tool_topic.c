@@ -1,6 +1,4 @@
 /* tool_topic.c: topic create, delete, label, list, show, subscribe, unsubscribe. */
-#include "raftlog/rules/where_inside.h" /* first: its statuses replace those of holdfast.h */
-
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
@@ -56,29 +54,6 @@ int tool_topic_delete(struct tool *t)
     return done(t, "deleted");
 }
 
-/* In `region = eu`, eu names an attribute. The cluster has accepted `where`. */
-static void warn_of_bare_word(const char *where)
-{
-    struct slice rest = slice_text(where);
-    enum token_kind left = TOKEN_END;
-    enum token_kind op = TOKEN_END;
-    struct token k;
-
-    while ((k = where_next_token(&rest)).kind != TOKEN_END) {
-        int len = (int)k.source.len;
-        const char *word = (const char *)k.source.data;
-
-        if (k.kind == TOKEN_NAME && (left == TOKEN_NAME || left == TOKEN_QUOTED_NAME) &&
-            (op == TOKEN_EQUAL || op == TOKEN_NOT_EQUAL)) {
-            format_print(stderr, "warning: --where compares with the attribute %.*s: write "
-                                 "'%.*s' for a string, or [%.*s] if you mean the attribute\n",
-                         len, word, len, word, len, word);
-        }
-        left = op;
-        op = k.kind;
-    }
-}
-
 int tool_topic_subscribe(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
@@ -94,10 +69,7 @@ int tool_topic_subscribe(struct tool *t)
                                  &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    if (tool_flag(t, "where") != NULL) {
-        warn_of_bare_word(tool_flag(t, "where"));
-    }
-    return done(t, existed ? "subscribed, its filter is replaced" : "subscribed");
+    return done(t, existed ? "subscribed, the filters that you named are replaced" : "subscribed");
 }
 
 int tool_topic_label(struct tool *t)

@@ -193,6 +193,23 @@ int64_t hf_topic_dedup_window(const struct hf_topics *topics, size_t which)
     return window_ms != 0 ? window_ms : LIMIT_DEDUP_WINDOW_DEFAULT_MS;
 }
 
+int hf_topic_keep_history(struct hf_client *client, const char *topic, int64_t keep_ms,
+                          const int64_t *absent_after, struct hf_error *error)
+{
+    return hf_topic_keep_history_with(client, topic, keep_ms, absent_after, 0, 0,
+                                      error);
+}
+
+int hf_topic_configure_with(struct hf_client *client, const char *topic,
+                            const int64_t *check_after, int64_t check_interval_ms,
+                            unsigned check_max, const int64_t *max_held,
+                            unsigned access, int64_t dedup_window_ms,
+                            struct hf_error *error)
+{
+    return hf_topic_set_with(client, topic, check_after, check_interval_ms, check_max,
+                             max_held, access, dedup_window_ms, 0, 0, error);
+}
+
 int hf_topic_configure(struct hf_client *client, const char *topic,
                        const int64_t *check_after, int64_t check_interval_ms,
                        unsigned check_max, const int64_t *max_held, unsigned access,

@@ -242,8 +242,9 @@ int hf_topic_skip(struct hf_client *client, const char *topic, const char *queue
     return rc;
 }
 
-int hf_topic_keep_history(struct hf_client *client, const char *topic, int64_t keep_ms,
-                          const int64_t *absent_after, struct hf_error *error)
+int hf_topic_keep_history_with(struct hf_client *client, const char *topic,
+                               int64_t keep_ms, const int64_t *absent_after, int force,
+                               int dry_run, struct hf_error *error)
 {
     struct client_call *call;
     struct op_reply reply;
@@ -262,6 +263,8 @@ int hf_topic_keep_history(struct hf_client *client, const char *topic, int64_t k
     if (absent_after != NULL) {
         call->request.topic_history.absent_after = client_optional(1, *absent_after);
     }
+    call->request.topic_history.force = force != 0;
+    call->request.topic_history.dry_run = dry_run != 0;
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }
@@ -521,11 +524,11 @@ int hf_push_remove(struct hf_client *client, const char *queue, int *existed,
     return rc;
 }
 
-int hf_topic_configure_with(struct hf_client *client, const char *topic,
-                            const int64_t *check_after, int64_t check_interval_ms,
-                            unsigned check_max, const int64_t *max_held,
-                            unsigned access, int64_t dedup_window_ms,
-                            struct hf_error *error)
+int hf_topic_set_with(struct hf_client *client, const char *topic,
+                      const int64_t *check_after, int64_t check_interval_ms,
+                      unsigned check_max, const int64_t *max_held, unsigned access,
+                      int64_t dedup_window_ms, int force, int dry_run,
+                      struct hf_error *error)
 {
     struct client_call *call;
     struct op_reply reply;
@@ -551,6 +554,8 @@ int hf_topic_configure_with(struct hf_client *client, const char *topic,
     }
     call->request.topic_set.access = (enum topic_access)access;
     call->request.topic_set.dedup_window_ms = dedup_window_ms;
+    call->request.topic_set.force = force != 0;
+    call->request.topic_set.dry_run = dry_run != 0;
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }

@@ -3,7 +3,7 @@
 
 /* One step, behind the answer in *last, which it replaces. */
 static int step(struct hf_client *c, const struct hf_policy *p,
-                uint64_t max_total_bytes, bool existing, struct client_answer **last,
+                uint64_t max_total_bytes, unsigned flags, struct client_answer **last,
                 struct hf_error *error)
 {
     struct client_call *call = client_call_new(OP_POLICY_SET);
@@ -21,7 +21,11 @@ static int step(struct hf_client *c, const struct hf_policy *p,
         .max_total_bytes = max_total_bytes,
         .priority = p->priority,
         .override = p->override != 0,
-        .existing = existing,
+        .has_queues_max = (flags & HF_SETS_QUEUES_MAX) != 0,
+        .has_priority = (flags & HF_SETS_PRIORITY) != 0,
+        .has_max_total_bytes = (flags & HF_SETS_BUDGET) != 0,
+        .existing = (flags & HF_EXISTING) != 0,
+        .force = (flags & HF_FORCE) != 0,
         .after = before != NULL ? before->reply.policy_set.after : (struct slice){0},
     };
     if (call->bytes.failed) {
@@ -38,19 +42,34 @@ static int step(struct hf_client *c, const struct hf_policy *p,
 int hf_policy_set(struct hf_client *c, const struct hf_policy *policy, int existing,
                   uint64_t *changed, uint64_t *skipped, struct hf_error *error)
 {
-    return hf_policy_set_budget(c, policy, 0, existing, changed, skipped, error);
+    return hf_policy_set_with(c, policy, 0, existing ? HF_EXISTING : 0, changed,
+                              skipped, error);
 }
 
 int hf_policy_set_budget(struct hf_client *c, const struct hf_policy *policy,
                          uint64_t max_total_bytes, int existing, uint64_t *changed,
                          uint64_t *skipped, struct hf_error *error)
 {
+    const bool may_remove = policy->attribute_count == 0 && policy->queues_max == 0;
+    const unsigned flags =
+        (existing ? HF_EXISTING : 0U) | (may_remove ? 0U : HF_SETS_BUDGET);
+
+    return hf_policy_set_with(c, policy, max_total_bytes, flags, changed, skipped,
+                              error);
+}
+
+int hf_policy_set_with(struct hf_client *c, const struct hf_policy *policy,
+                       uint64_t max_total_bytes, unsigned flags, uint64_t *changed,
+                       uint64_t *skipped, struct hf_error *error)
+{
     struct op_policy_set_reply all = {0};
     struct client_answer *last = NULL;
     int rc;
 
-    while ((rc = step(c, policy, max_total_bytes, existing != 0, &last, error)) ==
-               HF_OK &&
+    if ((flags & HF_DRY_RUN) != 0) {
+        return client_error(error, HF_E_INVALID_ARGUMENT, "a policy has no dry run");
+    }
+    while ((rc = step(c, policy, max_total_bytes, flags, &last, error)) == HF_OK &&
            last != NULL) {
         all.changed += last->reply.policy_set.changed;
         all.skipped += last->reply.policy_set.skipped;

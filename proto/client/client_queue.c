@@ -50,7 +50,7 @@ enum if_different { DIFFERENT_FAILS, DIFFERENT_STAYS, DIFFERENT_IS_SET };
 
 static int with_attributes(struct hf_client *c, enum op_code op, enum if_different different,
                            const char *queue, const struct hf_attribute *attributes,
-                           size_t count, int *existed, struct hf_error *error)
+                           size_t count, unsigned flags, int *existed, struct hf_error *error)
 {
     struct op_reply reply;
     struct client_call *call;
@@ -76,12 +76,15 @@ static int with_attributes(struct hf_client *c, enum op_code op, enum if_differe
         call->request.queue_create.labels = labels;
         call->request.queue_create.ensure = different != DIFFERENT_FAILS;
         call->request.queue_create.update = different == DIFFERENT_IS_SET;
+        call->request.queue_create.force = (flags & HF_FORCE) != 0;
         /* Workers call it when they start, which they must be able to do in a full cluster. */
         call->request.queue_create.reserve = different != DIFFERENT_FAILS;
     } else {
         call->request.queue_set.queue = slice_text(queue);
         call->request.queue_set.attributes = packed;
         call->request.queue_set.labels = labels;
+        call->request.queue_set.force = (flags & HF_FORCE) != 0;
+        call->request.queue_set.dry_run = (flags & HF_DRY_RUN) != 0;
     }
     rc = client_ask_numbers(c, call, &reply, error);
     if (rc == HF_OK && existed != NULL) {
@@ -94,7 +97,7 @@ int hf_queue_create(struct hf_client *c, const char *queue,
                     const struct hf_attribute *attributes, size_t count, int *existed,
                     struct hf_error *error)
 {
-    return with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_FAILS, queue, attributes, count,
+    return with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_FAILS, queue, attributes, count, 0,
                            existed, error);
 }
 
@@ -140,13 +143,23 @@ int hf_queue_ensure(struct hf_client *c, const char *queue,
                     const struct hf_attribute *attributes, size_t count, int *existed,
                     struct hf_error *error)
 {
+    return hf_queue_ensure_with(c, queue, attributes, count, 0, existed, error);
+}
+
+int hf_queue_ensure_with(struct hf_client *c, const char *queue,
+                         const struct hf_attribute *attributes, size_t count, unsigned flags,
+                         int *existed, struct hf_error *error)
+{
+    if ((flags & HF_DRY_RUN) != 0) {
+        return client_error(error, HF_E_INVALID_ARGUMENT, "ensure has no dry run");
+    }
     int was_there = 0;
     int rc = with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_IS_SET, queue, attributes, count,
-                             &was_there, error);
+                             flags, &was_there, error);
 
     if (rc == HF_E_UNSUPPORTED) { /* The cluster is at level 10. */
         rc = with_attributes(c, OP_QUEUE_CREATE, DIFFERENT_STAYS, queue, attributes, count,
-                             &was_there, error);
+                             flags, &was_there, error);
         if (rc == HF_OK && was_there && count > 0) {
             rc = compare_attributes(c, queue, attributes, count, error);
         }
@@ -161,8 +174,15 @@ int hf_queue_set(struct hf_client *c, const char *queue,
                  const struct hf_attribute *attributes, size_t count,
                  struct hf_error *error)
 {
-    return with_attributes(c, OP_QUEUE_SET, DIFFERENT_IS_SET, queue, attributes, count, NULL,
-                           error);
+    return hf_queue_set_with(c, queue, attributes, count, 0, error);
+}
+
+int hf_queue_set_with(struct hf_client *c, const char *queue,
+                      const struct hf_attribute *attributes, size_t count, unsigned flags,
+                      struct hf_error *error)
+{
+    return with_attributes(c, OP_QUEUE_SET, DIFFERENT_IS_SET, queue, attributes, count, flags,
+                           NULL, error);
 }
 
 static int counting(struct hf_client *c, struct client_call *call, uint64_t *count,

@@ -121,5 +121,8 @@ var ErrFrozen error = &Error{Status: wire.StatusFrozen, ErrorDetail: detail("the
 // ErrAlreadyDecided matches the status AlreadyDecided: the prepared message was decided the other way.
 var ErrAlreadyDecided error = &Error{Status: wire.StatusAlreadyDecided, ErrorDetail: detail("the prepared message was decided the other way")}
 
+// ErrForceRequired matches the status ForceRequired: the change would delete stored data.
+var ErrForceRequired error = &Error{Status: wire.StatusForceRequired, ErrorDetail: detail("the change would delete stored data")}
+
 // ErrBundleEnded matches the status BundleEnded: the bundle has finished, or was cancelled or abandoned.
 var ErrBundleEnded error = &Error{Status: wire.StatusBundleEnded, ErrorDetail: detail("the bundle has finished, or was cancelled or abandoned")}

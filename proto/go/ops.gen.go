@@ -38,7 +38,7 @@ func (o Ops) QueueCreate(ctx context.Context, request wire.QueueCreateRequest) (
 }
 
 // QueueSet: Change the attributes of a queue. The change takes effect at once. Attributes that are not given
-// keep their values.
+// keep their values. Without force, a change that would delete stored data fails with ForceRequired.
 func (o Ops) QueueSet(ctx context.Context, request wire.QueueSetRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
@@ -53,9 +53,9 @@ func (o Ops) QueueList(ctx context.Context, request wire.QueueListRequest) (*wir
 	return ask[wire.QueueListReply](ctx, o.client, &request)
 }
 
-// QueueDelete: Delete a queue. Without force, it fails with QueueNotEmpty if the queue has messages, and with
-// InUse if it is another queue's dead-letter queue. The name can be reused at once; the old receipts are not
-// valid in the new queue.
+// QueueDelete: Delete a queue. Without force, it fails with QueueNotEmpty if the queue has messages or recurring
+// rules, and with InUse if it is another queue's dead-letter queue. The name can be reused at once; the old
+// receipts are not valid in the new queue.
 func (o Ops) QueueDelete(ctx context.Context, request wire.QueueDeleteRequest) (*wire.CountReply, error) {
 	return ask[wire.CountReply](ctx, o.client, &request)
 }
@@ -278,8 +278,8 @@ func (o Ops) TopicCreate(ctx context.Context, request wire.TopicCreateRequest) (
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }
 
-// TopicDelete: Delete a topic. Without force, it fails with InUse while the topic has subscriptions or holds
-// timers or prepared messages. Messages that were already routed stay in their queues.
+// TopicDelete: Delete a topic. Without force, it fails with InUse while the topic has subscriptions, or holds
+// timers, prepared messages or messages in its history. Messages that were already routed stay in their queues.
 func (o Ops) TopicDelete(ctx context.Context, request wire.TopicDeleteRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
@@ -295,8 +295,8 @@ func (o Ops) TopicList(ctx context.Context, request wire.TopicListRequest) (*wir
 }
 
 // TopicSubscribe: Subscribe a queue to a topic. The queue gets a copy of each later message that matches both
-// filter and where. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can
-// have a filter.
+// filter and where. Subscribing again replaces those that it names, and * removes one. A topic has at most 1024
+// subscriptions, of which 256 can have a filter.
 func (o Ops) TopicSubscribe(ctx context.Context, request wire.TopicSubscribeRequest) (*wire.ExistedReply, error) {
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }
@@ -349,8 +349,9 @@ func (o Ops) RecurList(ctx context.Context, request wire.RecurListRequest) (*wir
 	return ask[wire.RecurListReply](ctx, o.client, &request)
 }
 
-// PolicySet: Create, replace or remove a policy. A policy is identified by pattern and override. Empty
-// attributes without limit and max_total_bytes remove it. One request visits at most 256 existing queues.
+// PolicySet: Create, replace or remove a policy. A policy is identified by pattern and override. A limit or
+// priority that is absent stays as it is. The policy is removed if it is left without attributes and limits, and
+// by a request that has empty attributes and names neither a limit nor a priority.
 func (o Ops) PolicySet(ctx context.Context, request wire.PolicySetRequest) (*wire.PolicySetReply, error) {
 	return ask[wire.PolicySetReply](ctx, o.client, &request)
 }

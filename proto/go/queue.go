@@ -79,9 +79,14 @@ func (q *Queue) compare(ctx context.Context, named map[string]any) error {
 	return nil
 }
 
-// Set changes attributes of the queue.
+// Set changes attributes of the queue. It returns [ErrForceRequired] if that would delete stored data.
 func (q *Queue) Set(ctx context.Context, options ...QueueOption) error {
 	return q.client.Ops.QueueSet(ctx, wire.QueueSetRequest{Queue: q.name, Attributes: attributes(options)})
+}
+
+// ForceSet changes attributes of the queue, even if that deletes stored data.
+func (q *Queue) ForceSet(ctx context.Context, options ...QueueOption) error {
+	return q.client.Ops.QueueSet(ctx, wire.QueueSetRequest{Queue: q.name, Attributes: attributes(options), Force: true})
 }
 
 // Stats returns the queue's counts.

@@ -22,12 +22,15 @@ func (t *Topic) Create(ctx context.Context) error {
 // Subscribe makes a queue receive the messages whose tag matches filter, such as "a || b". An empty
 // filter matches every message.
 func (t *Topic) Subscribe(ctx context.Context, queue, filter string) error {
+	if filter == "" {
+		filter = "*" // A subscription keeps a filter that the request omits.
+	}
 	_, err := t.client.Ops.TopicSubscribe(ctx, wire.TopicSubscribeRequest{Topic: t.name, Queue: queue, Filter: filter})
 	return err
 }
 
 // SubscribeWhere makes a queue receive the messages whose attributes match an expression, such as
-// "region = 'eu' AND amount > 100".
+// "region = 'eu' AND amount > 100". The expression "*" removes an earlier one. A tag filter stays.
 func (t *Topic) SubscribeWhere(ctx context.Context, queue, where string) error {
 	_, err := t.client.Ops.TopicSubscribe(ctx, wire.TopicSubscribeRequest{Topic: t.name, Queue: queue, Where: where})
 	return err

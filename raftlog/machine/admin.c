@@ -9,6 +9,7 @@
 #include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/stranded.h"
+#include "raftlog/machine/loss.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
@@ -221,6 +222,10 @@ static int check_set(struct machine *m, const struct op_queue_set *op,
                        error) != HF_OK)) {
         return error->status;
     }
+    /* This comes first, so that a dry run shows a loss before a policy or another queue is ready. */
+    if (!op->force && loss_check(m, q, config, NULL, error) != HF_OK) {
+        return error->status;
+    }
     if (queue_config_check_order(op->queue, config, &m->arena, error) != HF_OK ||
         policy_check_change(m, q, config, error) != HF_OK ||
         budget_check_definition(m, op->queue,
@@ -408,6 +413,12 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
                       "the queue has %llu bundles that have not ended: delete it with "
                       "force, or cancel them first",
                       (unsigned long long)q->bundles);
+    }
+    if (!op->force && q->rules != 0 && m->level >= LEVEL_FORCE) {
+        return refuse(&m->arena, error, HF_E_QUEUE_NOT_EMPTY, "queue",
+                      "the queue has %llu recurring rule%s: delete it with force, or "
+                      "remove its rules first",
+                      (unsigned long long)q->rules, q->rules == 1 ? "" : "s");
     }
     source = queue_find_source(&m->queues, op->queue);
     if (!op->force && source != NULL) {

@@ -1,7 +1,7 @@
 /* ensure.h: what a QUEUE_CREATE with `ensure` and `update` does to a queue that exists.
  *
  * Programs send it at every start. It sets the attributes that it names, except those that a policy
- * overrides. Nobody is watching then, so it never lets the queue delete what it holds.
+ * overrides. As with QUEUE_SET, a change that would delete stored data needs `force` (loss.h).
  *
  * While nothing differs, the request needs no `manage` and is not audited. The leader records that
  * finding as `existed`. If another change then overtakes the request, it ends with Conflict, and the

@@ -182,6 +182,7 @@ struct queue {
     uint64_t dead_held; /* such messages of other queues in this one */
     uint64_t strays_held;  /* Messages from queues whose dead-letter queue this is not. */
     uint32_t stray_holder; /* The queue that has got such messages from this one; 0 = none. */
+    uint32_t former_holders[3]; /* The first three of those queues, to show them. */
     struct queue *next_by_number;
     struct queue *next_by_name;
 

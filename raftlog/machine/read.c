@@ -370,6 +370,15 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
         return false;
     }
     read_figures(m, q, now_ms, false, info);
+    const struct queue *former = dead_count_former_holder(m, q);
+
+    if (former != NULL) {
+        info->former_dead_letter =
+            slice_of(arena_copy(arena, former->name, former->name_len), former->name_len);
+        if (info->former_dead_letter.data == NULL) {
+            return false;
+        }
+    }
     if (queue_is_frozen(q) && !frozen_describe(m, FROZEN_QUEUE, info->name, arena,
                                                &info->frozen_at, &info->frozen_reason)) {
         return false;

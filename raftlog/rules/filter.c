@@ -1,7 +1,7 @@
 /* filter.c: see filter.h. */
 #include "raftlog/rules/filter.h"
 
-#include "raftlog/rules/where.h"
+#include "raftlog/rules/where_inside.h"
 #include "raftlog/rules/refuse.h"
 
 int filter_check(struct arena *arena, struct slice filter, struct op_error *error)
@@ -41,4 +41,27 @@ int filter_check_where(struct arena *arena, struct slice where, struct op_error 
     }
     return refuse(arena, error, HF_E_INVALID_ARGUMENT, "where",
                   "the filter expression is invalid %s", why.text);
+}
+
+int filter_check_bare_words(struct arena *arena, struct slice where, struct op_error *error)
+{
+    enum token_kind left = TOKEN_END;
+    enum token_kind op = TOKEN_END;
+    struct token k;
+
+    while (where.len > 0 && (k = where_next_token(&where)).kind != TOKEN_END) {
+        const int len = (int)k.source.len;
+        const char *word = (const char *)k.source.data;
+
+        if (k.kind == TOKEN_NAME && (left == TOKEN_NAME || left == TOKEN_QUOTED_NAME) &&
+            (op == TOKEN_EQUAL || op == TOKEN_NOT_EQUAL)) {
+            return refuse(arena, error, HF_E_INVALID_ARGUMENT, "where",
+                          "the filter expression compares with a bare word: write '%.*s' for "
+                          "a string, or [%.*s] for an attribute",
+                          len, word, len, word);
+        }
+        left = op;
+        op = k.kind;
+    }
+    return HF_OK;
 }

@@ -12,5 +12,8 @@
 int filter_check(struct arena *arena, struct slice filter, struct op_error *error);
 /* The same for an expression, with the position of the mistake. An absent one is valid. */
 int filter_check_where(struct arena *arena, struct slice where, struct op_error *error);
+/* Reject a valid expression that compares an attribute with a bare word. In `region = eu`, eu names an
+ * attribute, so that matches nothing. */
+int filter_check_bare_words(struct arena *arena, struct slice where, struct op_error *error);
 
 #endif

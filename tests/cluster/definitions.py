@@ -190,7 +190,9 @@ class Apply(Case):
             self.assertEqual([attributes(name)["lease"] for name in ("shop/old", "shop/mail")], [30000, 120000])
 
     def test_a_file_without_units_or_rules_gets_the_values_of_policies(self):
-        self.settles((ROOT / "tests/cluster/exports/console-0.2.0.json").read_text())
+        file = (ROOT / "tests/cluster/exports/console-0.2.0.json").read_text()
+        self.rejects(file, 'retention needs a unit: .* or "1209600000ms"')
+        self.settles(file.replace("1209600000", '"1209600000ms"'))
         self.assertEqual([attributes(name)["lease"] for name in ("shop/old", "shop/mail")], [120000, 120000])
 
     def test_a_rule_keeps_its_times_and_counts(self):
@@ -202,6 +204,37 @@ class Apply(Case):
         once = rule(every=1000, count=1, catch_up="one", template={"body": "x", "attributes": {"a": 2, "b": 1}})
         self.assertEqual(changes({"recurring": [once, rule(key="hourly", every="60m")]}), [])
         self.assertEqual([rows("recur list q"), before[1]["fired"]], [before, 1])
+
+    def test_a_file_without_retry_max_raises_the_minute_of_an_older_queue(self):
+        tool("queue create q retry_max=1m")
+        self.assertEqual(changes({"queues": [queue("q", retry_max="1m")]}), [])
+        self.assertEqual(self.settles({"queues": [queue("q")]}), ["update queue q"])
+        self.assertEqual(attributes("q")["retry_max"], 3600000)
+
+    def test_a_command_keeps_the_zone_and_the_filters_that_a_file_removes(self):
+        def shown():
+            [rule], [subscription] = (
+                json.loads(export())["recurring"],
+                json.loads(export())["topics"][0]["subscriptions"],
+            )
+            return rule.get("zone"), subscription.get("filter"), subscription.get("where")
+
+        for line in (
+            "queue create q",
+            "topic create t",
+            "recur set q k x --cron @daily --zone Asia/Tokyo",
+            "recur set q k y --cron @hourly",
+            "topic subscribe t q --where a>1",
+            "topic subscribe t q --filter paid",
+        ):
+            tool(line)
+        self.assertEqual(shown(), ("Asia/Tokyo", "paid", "a>1"))
+        self.assertIn("1 recurring rule: delete it with --force", tool("queue delete q", code=1).stderr)
+        topic = {"name": "t", "subscriptions": [{"queue": "q"}]}
+        self.settles({"recurring": [rule(cron="@hourly")], "topics": [topic]})
+        self.assertEqual(shown(), (None, None, None))
+        topic["subscriptions"][0]["where"] = "region = eu"
+        self.rejects({"topics": [topic]}, "write 'eu' for a string")
 
     def test_a_rule_keeps_its_largest_integers(self):
         tool("queue create q")
@@ -280,11 +313,11 @@ class Prune(Case):
         self.rejects(EMPTY, "queue q: .* holds 1 message.*--force", "--prune")
         tool("send q x")
         tool("ack q", rows("receive q")[0]["receipt"])
-        self.rejects({"queues": [queue("q")]}, "retain_acked can delete")
+        self.rejects({"queues": [queue("q")]}, "retain_acked=0 would delete 1 acked message.*apply --force")
         tool("send q x")
         tool("park q", rows("receive q")[0]["receipt"])
         policy = {"pattern": "*", "override": True, "attributes": {"retention": "1m"}}
-        self.rejects({"policies": [policy]}, "queue q: lowering retention can delete")
+        self.rejects({"policies": [policy]}, "queue q: retention=1m would delete 1 message")
         self.assertEqual(changes(EMPTY, "--prune --force"), ["delete queue q"])
 
     def test_a_queue_that_is_still_named_stays(self):
@@ -404,7 +437,9 @@ class Topics(Case):
         self.assertEqual(
             json.loads(export())["topics"], [{"name": "t", "check_max": 3, "keep": "9d", "absent_after": 0}]
         )
-        self.rejects({"topics": [{"name": "t", "keep": "1d"}]}, "--force")
+        tool("publish t x")
+        self.settles({"topics": [{"name": "t", "keep": "1d"}]})
+        self.rejects({"topics": [{"name": "t", "keep": "1s"}]}, "would delete 1 message.*--force")
         self.rejects({"topics": [{"name": "t", "keep": "long"}]}, "keep")
 
     def test_held_messages_need_force(self):
@@ -542,7 +577,9 @@ class Input(Case):
         self.assertEqual(re.findall(r"f.json:(\d+)", errors), ["6", "7", "11"])
 
     def test_a_number_that_may_be_seconds_is_pointed_out(self):
-        self.assertIn('write "86400s"', apply({"queues": [queue("q", retention=86400)]}, "--dry-run").stderr)
+        self.assertIn('write "86400s"', apply({"queues": [queue("q", delay=86400)]}, "--dry-run").stderr)
+        self.rejects({"queues": [queue("q", retention=86400)]}, 'f.json:6: .*retention needs a unit: write "86400s"')
+        self.rejects({"topics": [{"name": "t", "keep": 86400}]}, "keep needs a unit")
 
     def test_a_duration_that_may_be_months_is_rejected(self):
         self.rejects({"queues": [queue("q", retention="6M")]}, "retention is ambiguous")

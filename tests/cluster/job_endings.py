@@ -150,7 +150,7 @@ def purged_by_state(job: Job) -> str:
 
 
 def displaced(job: Job, on_full: str = "delete_oldest") -> str:
-    call("queue-set", queue=job.queue, attributes={"max_messages": 1, "on_full": on_full})
+    call("queue-set", queue=job.queue, attributes={"max_messages": 1, "on_full": on_full}, force=True)
     (newer,) = call("send", queue=job.queue, entries=[{"body": "newer"}])["results"]
     call("modify", queue=job.queue, kind="cancel", id=newer["id"], include_ready=True)
     return "removed"

@@ -89,6 +89,8 @@ class Examples(unittest.TestCase):
             self.settle_one("park", "--reason", "SMTP timeout")
         if command == "failed park":
             self.settle_one("fail", "--reason", "550 mailbox", "--delay", "10m")
+        if command == "apply":  # The other examples have changed the queues since the export.
+            Path("definitions.json").write_text(tool("export").stdout)
         if command == "replay":
             tool("queue set mail retain_acked=1h")
         if command == "archive run":
@@ -182,11 +184,12 @@ class Worker(unittest.TestCase):
 
 
 class Retention(unittest.TestCase):
-    def test_a_shorter_one_is_warned_of(self):
+    def test_one_that_deletes_needs_a_flag(self):
         fill("kept", 2)
-        done = tool("queue set kept retention=1h")
-        self.assertEqual(done.stdout, "kept changed\n")
-        self.assertRegex(done.stderr, "2 ready.*older than 1 h.* are deleted")
+        self.assertEqual(tool("queue set kept retention=1h").stdout, "kept changed\n")
+        said = tool("queue set kept retention=1m", code=1).stderr
+        self.assertIn("retention=1m would delete 2 messages of queue kept: repeat it with --force", said)
+        self.assertEqual(tool("queue set kept retention=1m --force").stderr, "")
 
     def test_a_capital_m_is_rejected_where_it_would_delete_data(self):
         fill("monthly", 1)
@@ -202,11 +205,12 @@ class Retention(unittest.TestCase):
         self.assertIn("2M is read as minutes", tool("queue set monthly lease=2M max_bytes=1M").stderr)
         self.assertEqual(tool("queue set monthly max_bytes=2M lease=1H2M").stderr, "")
 
-    def test_a_dry_run_warns_and_changes_nothing(self):
+    def test_a_dry_run_checks_and_changes_nothing(self):
         fill("expired", 0)
         fill("tried", 1, "dead_letter=expired on_expire=dead_letter")
         before = json.loads(tool("queue show tried --json").stdout)["attributes"]
-        self.assertIn("moved to the dead-letter queue", tool("queue set tried retention=1h --dry-run").stderr)
+        self.assertIn("stays as it is", tool("queue set tried retention=1m --dry-run").stdout)
+        self.assertIn("1 message", tool("queue set tried retention=1m on_expire=delete --dry-run", code=1).stderr)
         self.assertEqual(json.loads(tool("queue show tried --json").stdout)["attributes"], before)
         tool("queue set absent retention=1h --dry-run", code=1)
 
@@ -264,7 +268,7 @@ class Hints(unittest.TestCase):
         tool("topic create picky")
         subscribe = "topic subscribe picky picky"
         for where in ("region = eu", "a > 1 AND [re-gion] <> eu"):
-            self.assertIn("write 'eu' for a string", tool(subscribe, "--where", where).stderr)
+            self.assertIn("write 'eu' for a string", tool(subscribe, "--where", where, code=1).stderr)
         for where in ("region = 'a = eu'", "region = [eu]", "paid = TRUE", "spent > budget"):
             self.assertEqual(tool(subscribe, "--where", where).stderr, "")
         self.assertIn("--where", tool(subscribe, "--filter", "region=eu").stderr)

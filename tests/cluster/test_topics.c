@@ -201,7 +201,7 @@ static void a_forgotten_fallback_queue_stays_small_and_goes(void **state)
     tool(c, 0, "", "publish odd two");
     tool(c, 0, "1 taken by no queue\n  rest  *  (fallback)", "topic show odd");
     tool(c, 0, "displaced by newer messages: 1", "stats rest");
-    tool(c, 0, "", "queue set rest delete_unused_after=1s delete_unused=with_messages");
+    tool(c, 0, "", "queue set rest delete_unused_after=1s delete_unused=with_messages --force");
     node_kill(c, leader);
     cluster_caller(c, &k, "odd");
     for (int64_t end = probe_deadline(); rc != HF_E_QUEUE_NOT_FOUND; probe_pause(10)) {

@@ -515,6 +515,7 @@ int rig_set(struct rig *r, const char *queue, const char *name, long long value)
     struct op_request q = {.op = OP_QUEUE_SET};
 
     q.queue_set.queue = slice_text(queue);
+    q.queue_set.force = true;
     q.queue_set.attributes = rig_attribute(r, name, value);
     return rig_apply(r, &q)->error.status;
 }
@@ -524,6 +525,7 @@ int rig_set_text(struct rig *r, const char *queue, const char *name, const char 
     struct op_request q = {.op = OP_QUEUE_SET};
 
     q.queue_set.queue = slice_text(queue);
+    q.queue_set.force = true;
     q.queue_set.attributes = rig_attribute_text(r, name, value);
     return rig_apply(r, &q)->error.status;
 }

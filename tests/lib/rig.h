@@ -105,7 +105,7 @@ struct op_settle_result *rig_settle(struct rig *r, const char *queue,
 struct op_queue_info *rig_stats(struct rig *r, const char *queue);
 struct op_receive_reply *rig_peek(struct rig *r, const char *queue,
                                   enum message_state state, uint32_t limit);
-/* Set one attribute to an integer, or to a text; gives the status. */
+/* Set one attribute to an integer, or to a text; gives the status. Both say `force`. */
 int rig_set(struct rig *r, const char *queue, const char *name, long long value);
 int rig_set_text(struct rig *r, const char *queue, const char *name, const char *value);
 

@@ -600,6 +600,7 @@ int queue_set(struct caller *c, const char *queue, const char *attributes)
     struct op_request r = {
         .op = OP_QUEUE_SET,
         .queue_set = {.queue = slice_text(queue),
+                      .force = true,
                       .attributes =
                           slice_of(map, attributes_pack(attributes, map, sizeof map))}};
 

@@ -729,8 +729,44 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
     }
 }
 
+/* Half of the changes say `force`, which any level accepts. Some name a value that removes a setting. */
+static void draw_consent(const struct episode *e, struct op_request *q)
+{
+    const uint64_t dice = e->rig.index * 2654435761U >> 8;
+    const bool force = dice % 2 == 0;
+
+    switch (q->op) {
+    case OP_QUEUE_CREATE:
+        q->queue_create.force = force && q->queue_create.update;
+        break;
+    case OP_QUEUE_SET:
+        q->queue_set.force = force;
+        break;
+    case OP_TOPIC_SET:
+        q->topic_set.force = force;
+        break;
+    case OP_TOPIC_HISTORY:
+        q->topic_history.force = force;
+        break;
+    case OP_POLICY_SET:
+        q->policy_set.force = force;
+        q->policy_set.has_queues_max = dice % 3 == 0;
+        q->policy_set.has_priority = dice % 5 < 2;
+        q->policy_set.has_max_total_bytes = e->model.level >= 7 && dice % 7 < 3;
+        break;
+    case OP_TOPIC_SUBSCRIBE:
+        if (e->model.level >= 11 && q->topic_subscribe.where.data == NULL && dice % 3 == 0) {
+            q->topic_subscribe.where = slice_text("*");
+        }
+        break;
+    default:
+        break;
+    }
+}
+
 void draw_request(struct episode *e, struct op_request *q, struct model_config *config)
 {
     draw_any(e, q, config);
+    draw_consent(e, q);
     draw_bundles(e, q);
 }

@@ -206,6 +206,13 @@ void draw_counts_print(const struct draw_counts *c)
     }
 }
 
+/* The leader answers the dry run of a change of settings itself. */
+static bool is_never_logged(enum op_code op, const struct field *f)
+{
+    return f->number == FIELD_DRY_RUN && (op == OP_QUEUE_SET || op == OP_POLICY_SET ||
+                                          op == OP_TOPIC_SET || op == OP_TOPIC_HISTORY);
+}
+
 static uint32_t missing_fields(enum op_code op, const uint64_t *at,
                                const struct record *record)
 {
@@ -215,7 +222,7 @@ static uint32_t missing_fields(enum op_code op, const uint64_t *at,
     for (uint32_t i = 0; i < record->count; i++) {
         const struct field *f = &record->fields[i];
 
-        if (at[i] == 0) {
+        if (at[i] == 0 && !is_never_logged(op, f)) {
             printf("  never drawn: %s, field %s of %s\n", op_name(op),
                    field_name(f->number), record->name);
             missing++;

@@ -378,6 +378,7 @@ struct model_recur {
     int second_step, minute_step; /* a calendar: every so many */
     int64_t zone_ms;              /* ahead of UTC */
     bool zoned;                   /* it names a zone */
+    struct slice zone, zone_data; /* These are constants of draw_task.c. */
     struct optional_ms first;
     enum recur_catch_up catch_up;
     enum recur_overlap overlap;

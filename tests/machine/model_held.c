@@ -2,6 +2,7 @@
  * a message that is gone stays in it with the reason. */
 #include "proto/check.h"
 #include "tests/machine/model_inside.h"
+#include "tests/machine/model_loss.h"
 
 #include <stdlib.h>
 
@@ -502,6 +503,9 @@ static bool modify(struct model *m, struct model_topic *t,
 static bool set(struct model *m, struct model_topic *t, const struct op_topic_set *op,
                 const struct op_reply *reply)
 {
+    if (!op->force && model_loss_of_topic_ids(m, t, op->dedup_window_ms, reply)) {
+        return model_same_status(m, reply->error.status, HF_E_FORCE_REQUIRED);
+    }
     (void)holder(m, t, true);
     if (op->has_max_held) {
         (void)holder(m, t, false);

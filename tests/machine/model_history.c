@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "proto/check.h"
 #include "tests/machine/model_inside.h"
+#include "tests/machine/model_loss.h"
 
 #define DAY_MS 86400000LL
 
@@ -154,6 +155,9 @@ bool model_history_change(struct model *m, struct model_topic *t,
     }
     if (op->recalled.data != NULL) {
         return model_same_status(m, reply->error.status, recall(m, t, op->recalled));
+    }
+    if (!op->force && t->history != 0 && model_loss_of_history(m, t, op->keep_ms)) {
+        return model_same_status(m, reply->error.status, HF_E_FORCE_REQUIRED);
     }
     if (!op->before.set) {
         model_history_begin(m, t);

@@ -2,6 +2,7 @@
  *
  *   model.c         finding, counting, remembering
  *   model_queue.c   queues and their counts
+ *   model_loss.c    which changes of settings need `force`
  *   model_send.c    producer sessions and sends
  *   model_receive.c receives
  *   model_settle.c  what receipts may do, and kicks

@@ -2,6 +2,7 @@
 #include "tests/machine/model_failed.h"
 #include "raftlog/machine/admission/charge.h"
 #include "tests/machine/model_inside.h"
+#include "tests/machine/model_loss.h"
 
 /* May the queue have this dead_letter? */
 static int dead_letter_verdict(const struct model *m, struct slice queue,
@@ -59,14 +60,33 @@ static int64_t policy_lease(const struct model *m, struct slice name, bool overr
     return lease;
 }
 
+/* From level 11 on, what a request omits stays, unless it omits everything. */
+static struct model_policy changed_policy(const struct model *m, uint32_t p,
+                                          const struct op_policy_set *op, int64_t lease)
+{
+    const bool names_limit = op->has_queues_max || op->queues_max != 0;
+    const bool names_priority = op->has_priority || op->priority != 0;
+    const bool names_budget = op->has_max_total_bytes || op->max_total_bytes != 0;
+    struct model_policy policy = m->policies[p];
+
+    if (m->level < 11 || (policy.lease == 0 && policy.queues_max == 0 && !policy.has_budget) ||
+        (lease == 0 && !names_limit && !names_priority && !names_budget)) {
+        policy = (struct model_policy){0};
+    }
+    policy.lease = lease;
+    policy.queues_max = names_limit ? op->queues_max : policy.queues_max;
+    policy.priority = names_priority ? op->priority : policy.priority;
+    policy.has_budget = names_budget ? op->max_total_bytes != 0 : policy.has_budget;
+    return policy;
+}
+
 bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t lease,
                       const struct op_reply *reply)
 {
     uint32_t p = op->pattern.len - 1 + (op->override ? MODEL_POLICIES : 0);
     uint32_t changed = 0;
 
-    m->policies[p] = (struct model_policy){lease, op->queues_max, op->priority,
-                                           op->max_total_bytes != 0};
+    m->policies[p] = changed_policy(m, p, op, lease);
     for (int i = op->after.len > 0 ? 2 : 0; i < MODEL_QUEUES; i++) { /* after q1 */
         struct model_queue *q = &m->queues[i];
         struct slice name = slice_text(q->name);
@@ -160,41 +180,12 @@ void model_policy_start(const struct model *m, struct slice name, struct model_c
     }
 }
 
-static bool is_tighter(int64_t before, int64_t after)
-{
-    return after != 0 && (before == 0 || after < before);
-}
-
-/* Whether the new attributes could delete something of a queue that has these kinds of data. */
-static bool could_delete(const struct model_config *old, const struct model_config *new,
-                         bool messages, bool acked, bool history)
-{
-    const bool displaces =
-        new->on_full == 2 && (old->on_full != 2 || is_tighter(old->max_bytes, new->max_bytes) ||
-                              is_tighter(old->max_messages, new->max_messages));
-    const bool goes_sooner =
-        new->unused_with_messages &&
-        (!old->unused_with_messages || is_tighter(old->unused_after, new->unused_after));
-    const bool keeps_less = new->retain_acked < old->retain_acked ||
-                            is_tighter(old->retain_acked_bytes, new->retain_acked_bytes) ||
-                            new->acked_expendable > old->acked_expendable;
-
-    return (messages && (is_tighter(old->retention, new->retention) ||
-                         new->on_expire < old->on_expire || displaces || goes_sooner)) ||
-           ((acked || history) && (keeps_less || goes_sooner)) ||
-           (history && new->keep_finished < old->keep_finished);
-}
-
 /* Apply the attributes of an `ensure` to a queue that exists. */
 static bool update(struct model *m, int i, const struct op_queue_create *op,
                    struct model_config wanted, const struct op_reply *reply)
 {
     const struct model_queue *q = &m->queues[i];
     const bool names_temporary = wanted.temporary >= 0;
-    const bool messages = model_count_all(m, i) + q->backfill.lag > 0;
-    /* The machine removes old statuses at a time of its choice. */
-    const bool history = reply->error.status == HF_E_QUEUE_EXISTS;
-    uint64_t bytes;
 
     wanted.temporary = names_temporary ? wanted.temporary : q->config.temporary;
     wanted.lease = policy_lease(m, op->queue, true, 0) != 0 ? q->config.lease : wanted.lease;
@@ -204,11 +195,9 @@ static bool update(struct model *m, int i, const struct op_queue_create *op,
     if (op->existed || q->frozen) {
         return model_same_status(m, reply->error.status, op->existed ? HF_E_CONFLICT : HF_E_FROZEN);
     }
-    if (could_delete(&q->config, &wanted, messages, model_count_acked(m, i, &bytes) > 0, history)) {
-        return model_same_status(m, reply->error.status, HF_E_QUEUE_EXISTS);
-    }
     wanted.temporary = names_temporary ? wanted.temporary : 0;
-    return model_queue_set(m, &(struct op_queue_set){.queue = op->queue}, &wanted, reply);
+    return model_queue_set(m, &(struct op_queue_set){.queue = op->queue, .force = op->force},
+                           &wanted, reply);
 }
 
 bool model_queue_create(struct model *m, const struct op_queue_create *op,
@@ -303,6 +292,9 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
     }
     if (op->if_labels.len > 0 && op->if_labels.data[op->if_labels.len - 1] == 'y') {
         return model_same_status(m, reply->error.status, HF_E_VERSION_MISMATCH);
+    }
+    if (!op->force && model_loss_of_queue(m, i, config, reply)) {
+        return model_same_status(m, reply->error.status, HF_E_FORCE_REQUIRED);
     }
     if (memcmp(m->queues[i].config.dead_letter, config->dead_letter,
                sizeof config->dead_letter) != 0 &&
@@ -436,6 +428,11 @@ bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
         (model_count_all(m, i) != 0 || model_count_acked(m, i, &bytes) != 0 ||
          model_has_bundles(m, i) || m->queues[i].backfill.lag != 0)) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_EMPTY);
+    }
+    for (uint32_t k = 0; k < m->recur_count && !op->force && m->level >= 11; k++) {
+        if (m->recurs[k].queue == i) {
+            return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_EMPTY);
+        }
     }
     for (int k = 0; k < MODEL_QUEUES && !op->force; k++) {
         if (m->queues[k].exists &&

@@ -127,9 +127,24 @@ static void take_over(const struct model_recur *old, struct model_recur *r)
     }
 }
 
-bool model_recur_set(struct model *m, const struct op_recur_set *op,
+/* From level 11 on, a calendar without a zone keeps that of the rule which it replaces. */
+static struct op_recur_set with_old_zone(struct model *m, struct op_recur_set op)
+{
+    const struct model_recur *old =
+        find_rule(m, model_queue_of(m, op.queue), (uint8_t)(op.key.data[1] - '0'));
+
+    if (m->level >= 11 && old != NULL && op.cron.data != NULL && op.zone.data == NULL) {
+        op.zone = old->zone;
+        op.zone_data = old->zone_data;
+    }
+    return op;
+}
+
+bool model_recur_set(struct model *m, const struct op_recur_set *given,
                      const struct op_reply *reply)
 {
+    const struct op_recur_set whole = with_old_zone(m, *given);
+    const struct op_recur_set *op = &whole;
     int queue = model_queue_of(m, op->queue);
     struct model_recur wanted = {
         .queue = queue,
@@ -138,6 +153,8 @@ bool model_recur_set(struct model *m, const struct op_recur_set *op,
         .second_step = op->cron.data != NULL ? step_of(op->cron, 0) : 1,
         .minute_step = op->cron.data != NULL ? step_of(op->cron, 1) : 1,
         .zoned = op->zone_data.data != NULL,
+        .zone = op->zone,
+        .zone_data = op->zone_data,
         .first = op->template->deliver_at,
         .catch_up = op->catch_up != 0 ? op->catch_up
                     : m->level >= 11  ? CATCH_UP_ONE

@@ -173,7 +173,8 @@ static void copy_ready(struct model *m, int from, int to)
 
 static int delete_topic(struct model *m, struct model_topic *t, bool force)
 {
-    bool is_used = model_count_subscribers(t) != 0 || (t->is_protected && t->kept_count > 0) ||
+    bool is_used = model_count_subscribers(t) != 0 ||
+                   ((t->is_protected || m->level >= 11) && t->kept_count > 0) ||
                    model_held_count(m, t->holder[0], 0) != 0 ||
                    model_held_count(m, t->holder[1], 0) != 0;
 
@@ -215,9 +216,31 @@ static void add_subscriber(struct model *m, struct model_topic *t, int queue,
     }
 }
 
-static int subscribe(struct model *m, struct model_topic *t, int queue,
-                     const struct op_topic_subscribe *sub, bool *existed)
+/* From level 11 on, a subscription keeps the filters that a request omits. */
+static struct op_topic_subscribe with_old_filters(const struct model *m,
+                                                  const struct model_topic *t, int queue,
+                                                  struct op_topic_subscribe sub)
 {
+    if (m->level < 11) {
+        return sub;
+    }
+    if (sub.filter.data == NULL && t->filter[queue] != 0 &&
+        model_filters[t->filter[queue] - 1].tags != model_filters[0].tags) {
+        sub.filter = slice_text(model_filters[t->filter[queue] - 1].text);
+    }
+    if (sub.where.data == NULL && t->filter[queue] != 0 && t->where[queue] != 0) {
+        sub.where = slice_text(model_wheres[t->where[queue]]);
+    } else if (slice_equal(sub.where, slice_text("*"))) {
+        sub.where = (struct slice){0};
+    }
+    return sub;
+}
+
+static int subscribe(struct model *m, struct model_topic *t, int queue,
+                     const struct op_topic_subscribe *given, bool *existed)
+{
+    const struct op_topic_subscribe whole = with_old_filters(m, t, queue, *given);
+    const struct op_topic_subscribe *sub = &whole;
     const bool is_named = sub->unique_label.data != NULL;
     const uint8_t name = is_named ? sub->labels.data[sub->labels.len - 1] : 0;
 

@@ -215,7 +215,7 @@ class Failures(unittest.TestCase):
     def test_the_rate_holds_for_push_a_worker_and_sqs_across_a_failover(self):
         rate, count = 100, 600
         endpoint = Endpoint(self)
-        queue = Queue(self, rate=rate, retain_acked=3_600_000, max_inflight=64).push(endpoint.url)
+        queue = Queue(self, rate=rate, retain_acked="1h", max_inflight=64).push(endpoint.url)
         for _ in range(2):
             self.enterContext(Gateway()).report(queue)
         worker = subprocess.Popen(

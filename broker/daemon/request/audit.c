@@ -215,6 +215,8 @@ static bool is_set(const struct part *part, const struct field *f, const char *r
         return *(const void *const *)at != NULL;
     default: /* In a field that every request has, the default is a value like any other. */
         return number_of(f, record) != (uint64_t)f->absent ||
+               ((f->kind == KIND_U32 || f->kind == KIND_U64) && f->offset_more != 0 &&
+                *(const bool *)(record + f->offset_more)) ||
                ((f->flags & (FIELD_REQUIRED | FIELD_ALWAYS)) != 0 &&
                 part->absent[0] == '\0');
     }

@@ -10,8 +10,11 @@
     {OP_QUEUE_CREATE, 674, "reserve", ""}, \
     {OP_QUEUE_CREATE, 952, "from_first", ""}, \
     {OP_QUEUE_CREATE, 567, "update", ""}, \
+    {OP_QUEUE_CREATE, 34, "force", ""}, \
     {OP_QUEUE_CREATE, 230, "labels.{}", ""}, \
     {OP_QUEUE_SET, 4, "{}", ""}, \
+    {OP_QUEUE_SET, 34, "force", ""}, \
+    {OP_QUEUE_SET, 147, "dry_run", ""}, \
     {OP_QUEUE_SET, 230, "labels.{}", ""}, \
     {OP_QUEUE_SET, 251, "if_labels.{}", ""}, \
     {OP_QUEUE_DELETE, 34, "force", ""}, \
@@ -49,6 +52,8 @@
     {OP_TOPIC_SKIP, 279, "off", ""}, \
     {OP_TOPIC_HISTORY, 950, "keep={}", ""}, \
     {OP_TOPIC_HISTORY, 951, "absent_after={}", ""}, \
+    {OP_TOPIC_HISTORY, 34, "force", ""}, \
+    {OP_TOPIC_HISTORY, 147, "dry_run", ""}, \
     {OP_BACKUP, 212, "at_least={}", ""}, \
     {OP_TOPIC_CREATE, 674, "reserve", ""}, \
     {OP_TOPIC_DELETE, 34, "force", ""}, \
@@ -86,12 +91,14 @@
     {OP_RECUR_SET, 28, "count={}", ""}, \
     {OP_RECUR_REMOVE, 41, "{}", ""}, \
     {OP_POLICY_SET, 4, "{}", ""}, \
-    {OP_POLICY_SET, 31, "limit={}", "limit=0"}, \
+    {OP_POLICY_SET, 31, "limit={}", ""}, \
     {OP_POLICY_SET, 235, "override", ""}, \
     {OP_POLICY_SET, 236, "existing", ""}, \
     {OP_POLICY_SET, 10, "priority={}", ""}, \
     {OP_POLICY_SET, 33, "after={}", ""}, \
     {OP_POLICY_SET, 253, "max_total_bytes={}", ""}, \
+    {OP_POLICY_SET, 34, "force", ""}, \
+    {OP_POLICY_SET, 147, "dry_run", ""}, \
     {OP_QUEUE_PURGE_GROUP, 7, "group={}", ""}, \
     {OP_QUEUE_PURGE_GROUP, 30, "continued", ""}, \
     {OP_USER_SET, 178, "disabled", "enabled"}, \
@@ -131,6 +138,8 @@
     {OP_TOPIC_SET, 454, "max_held={}", ""}, \
     {OP_TOPIC_SET, 559, "access={}", ""}, \
     {OP_TOPIC_SET, 457, "dedup_window={}", ""}, \
+    {OP_TOPIC_SET, 34, "force", ""}, \
+    {OP_TOPIC_SET, 147, "dry_run", ""}, \
     {OP_FAILED_RETRY, 2, "messages{}", ""}, \
     {OP_FAILED_RETRY, 498, "all", ""}, \
     {OP_FAILED_RETRY, 494, "by_error", ""}, \

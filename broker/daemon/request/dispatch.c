@@ -593,12 +593,12 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     }
 }
 
-/* Gateways renew each consumer group every minute with an `ensure`, which changes nothing. One that
- * was denied has been logged by now. */
-static void spare_audit_of_renewal(struct dispatch *d, const struct op_request *request)
+/* Gateways renew each consumer group every minute with an `ensure`, which changes nothing. Nor does a
+ * dry run. One that was denied has been logged by now. */
+static void spare_audit_of_no_change(struct dispatch *d, const struct op_request *request)
 {
     if (d->audit != NULL && dispatch_leads(d) &&
-        access_only_ensures(raftlog_machine(d->log), request)) {
+        (propose_only_checks(request) || access_only_ensures(raftlog_machine(d->log), request))) {
         free(d->audit);
         d->audit = NULL;
     }
@@ -611,7 +611,7 @@ static int pass_and_route(struct dispatch *d, struct dispatch_session *s,
     const int rc = gate_pass(d, s, request, start_ns, &answered);
 
     if (!answered) {
-        spare_audit_of_renewal(d, request);
+        spare_audit_of_no_change(d, request);
         route(d, s, request, fields, start_ns);
     }
     return rc;

@@ -147,6 +147,9 @@ struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome)
 /* ---- propose.c ---- */
 
 enum share_growth propose_growth(const struct op_request *request, uint32_t records);
+/* Whether it is a dry run of a change of settings. The state machine would make the change, so such a
+ * request must never be logged. */
+bool propose_only_checks(const struct op_request *request);
 void propose_request(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, struct slice fields, uint64_t start_ns);
 struct command command_of(struct dispatch *d, const struct dispatch_session *s,

@@ -267,6 +267,22 @@ static void refuse_for_space(struct dispatch *d, struct dispatch_session *s,
     session_refuse(d, s, request, HF_E_DISK_LOW, &error, start_ns);
 }
 
+bool propose_only_checks(const struct op_request *request)
+{
+    switch (request->op) {
+    case OP_QUEUE_SET:
+        return request->queue_set.dry_run;
+    case OP_POLICY_SET:
+        return request->policy_set.dry_run;
+    case OP_TOPIC_SET:
+        return request->topic_set.dry_run;
+    case OP_TOPIC_HISTORY:
+        return request->topic_history.dry_run;
+    default:
+        return false;
+    }
+}
+
 void propose_request(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, struct slice fields,
                      uint64_t start_ns)
@@ -284,8 +300,15 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     rc = machine_check(raftlog_machine(d->log), request, &error);
     /* A session may use a queue whose creation it has only just requested, because commands are
      * applied in the order of their arrival. */
-    if (rc != HF_OK && !(rc == HF_E_QUEUE_NOT_FOUND && s->creating > 0)) {
+    if (rc != HF_OK && !(rc == HF_E_QUEUE_NOT_FOUND && s->creating > 0 &&
+                         !propose_only_checks(request))) {
         session_refuse(d, s, request, rc, &error, start_ns);
+        return;
+    }
+    if (propose_only_checks(request)) {
+        const struct op_reply reply = reply_begin(d, request->id, request->op);
+
+        (void)session_send(d, s, &reply, start_ns);
         return;
     }
     records = machine_records(raftlog_machine(d->log), request);

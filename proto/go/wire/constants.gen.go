@@ -552,6 +552,8 @@ const (
 	StatusFrozen Status = 38
 	// StatusAlreadyDecided: the prepared message was decided the other way.
 	StatusAlreadyDecided Status = 39
+	// StatusForceRequired: the change would delete stored data.
+	StatusForceRequired Status = 40
 	// StatusBundleEnded: the bundle has finished, or was cancelled or abandoned.
 	StatusBundleEnded Status = 48
 )
@@ -638,6 +640,8 @@ func (v Status) String() string {
 		return "Frozen"
 	case StatusAlreadyDecided:
 		return "AlreadyDecided"
+	case StatusForceRequired:
+		return "ForceRequired"
 	case StatusBundleEnded:
 		return "BundleEnded"
 	}
@@ -726,6 +730,8 @@ func (v Status) Class() Class {
 	case StatusFrozen:
 		return ClassRetriable
 	case StatusAlreadyDecided:
+		return ClassClient
+	case StatusForceRequired:
 		return ClassClient
 	case StatusBundleEnded:
 		return ClassClient

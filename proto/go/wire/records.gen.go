@@ -418,9 +418,10 @@ type QueueCreateRequest struct {
 	// its topic's history, and has neither lost a message nor been reset, give it that history. This needs receive.
 	FromFirst bool
 	// Update: with ensure: if the queue exists, set the given attributes, except those that a policy overrides.
-	// Without it, they are only for a new queue. A change that could delete what the queue holds fails with
-	// QueueExists.
+	// Without it, they are only for a new queue.
 	Update bool
+	// Force: with ensure: make the change even if it deletes stored data.
+	Force bool
 }
 
 func (r *QueueCreateRequest) encode(e *encoder) {
@@ -451,6 +452,10 @@ func (r *QueueCreateRequest) encode(e *encoder) {
 		e.field(&m, 567)
 		e.bool(r.Update)
 	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
 	e.endRecord(m)
 }
 
@@ -471,6 +476,8 @@ func (r *QueueCreateRequest) decode(d *decoder) {
 			r.FromFirst = d.bool()
 		case 567:
 			r.Update = d.bool()
+		case 34:
+			r.Force = d.bool()
 		default:
 			d.skip()
 		}
@@ -487,6 +494,10 @@ type QueueSetRequest struct {
 	Labels map[string]any
 	// IfLabels: fail with VersionMismatch unless the queue has these labels (null = absent), or already has labels.
 	IfLabels map[string]any
+	// Force: make the change even if it deletes stored data.
+	Force bool
+	// DryRun: only check the request, and change nothing.
+	DryRun bool
 }
 
 func (r *QueueSetRequest) encode(e *encoder) {
@@ -503,6 +514,14 @@ func (r *QueueSetRequest) encode(e *encoder) {
 		e.field(&m, 251)
 		e.values(r.IfLabels)
 	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
+	}
 	e.endRecord(m)
 }
 
@@ -517,6 +536,10 @@ func (r *QueueSetRequest) decode(d *decoder) {
 			r.Labels = d.values()
 		case 251:
 			r.IfLabels = d.values()
+		case 34:
+			r.Force = d.bool()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -601,7 +624,7 @@ func (r *QueueListRequest) decode(d *decoder) {
 type QueueDeleteRequest struct {
 	// Queue: name of the queue.
 	Queue string
-	// Force: delete it even if it has messages or is a dead-letter queue.
+	// Force: delete it even if it has messages or rules, or is a dead-letter queue.
 	Force bool
 }
 
@@ -2506,6 +2529,10 @@ type TopicHistoryRequest struct {
 	Keep time.Duration
 	// AbsentAfter: time without a consumer after which a group rests; 5 minutes at first, 0 = never.
 	AbsentAfter *time.Duration
+	// Force: make the change even if it deletes stored data.
+	Force bool
+	// DryRun: only check the request, and change nothing.
+	DryRun bool
 }
 
 func (r *TopicHistoryRequest) encode(e *encoder) {
@@ -2520,6 +2547,14 @@ func (r *TopicHistoryRequest) encode(e *encoder) {
 		e.field(&m, 951)
 		e.duration(*r.AbsentAfter)
 	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
+	}
 	e.endRecord(m)
 }
 
@@ -2532,6 +2567,10 @@ func (r *TopicHistoryRequest) decode(d *decoder) {
 			r.Keep = d.duration()
 		case 951:
 			r.AbsentAfter = Ptr(d.duration())
+		case 34:
+			r.Force = d.bool()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -2920,13 +2959,13 @@ type TopicSubscribeRequest struct {
 	Topic string
 	// Queue: name of the queue; it must exist.
 	Queue string
-	// Filter: tag filter; absent = every message.
+	// Filter: tag filter; * = every message, as at first.
 	Filter string
 	// Fallback: get only the messages that match no ordinary subscription.
 	Fallback bool
 	// Labels: labels to set in the same step, as with TOPIC_LABEL.
 	Labels map[string]any
-	// Where: a filter expression over attributes, such as region = 'eu' AND amount > 100; absent = none.
+	// Where: a filter expression over attributes, such as region = 'eu' AND amount > 100; * = none, as at first.
 	Where string
 	// UniqueLabel: the one of labels that names the subscription: fail with InUse if another subscription of the
 	// topic has the same value, or if this one already has a value and would change.
@@ -3256,7 +3295,7 @@ type RecurSetRequest struct {
 	Every time.Duration
 	// Cron: cron expression; give this or every.
 	Cron string
-	// Zone: with cron: a time zone such as Europe/Berlin; absent = UTC.
+	// Zone: with cron: a time zone such as Europe/Berlin; absent = that of the rule which it replaces, or else UTC.
 	Zone string
 	// ZoneData: with zone: the zone's rules. The node fills this in, and ignores a client's value.
 	ZoneData []byte
@@ -3431,9 +3470,9 @@ type PolicySetRequest struct {
 	// Attributes: the queue attributes that matching queues start with.
 	Attributes map[string]any
 	// Limit: maximum number of matching queues; 0 = no limit.
-	Limit uint32
+	Limit *uint32
 	// Priority: the policy with the higher priority wins.
-	Priority uint32
+	Priority *uint32
 	// Override: it takes precedence over QUEUE_CREATE and QUEUE_SET; implies existing.
 	Override bool
 	// Existing: also change existing queues.
@@ -3442,7 +3481,11 @@ type PolicySetRequest struct {
 	After string
 	// MaxTotalBytes: the budget for all that matching queues and topics store; 0 = none. With it, limit also counts
 	// topics.
-	MaxTotalBytes uint64
+	MaxTotalBytes *uint64
+	// Force: make the change even if it deletes stored data.
+	Force bool
+	// DryRun: only check the request, and change nothing.
+	DryRun bool
 }
 
 func (r *PolicySetRequest) encode(e *encoder) {
@@ -3451,13 +3494,13 @@ func (r *PolicySetRequest) encode(e *encoder) {
 	e.text(r.Pattern)
 	e.field(&m, 4)
 	e.values(r.Attributes)
-	if r.Limit != 0 {
+	if r.Limit != nil {
 		e.field(&m, 31)
-		e.uint(uint64(r.Limit))
+		e.uint(uint64(*r.Limit))
 	}
-	if r.Priority != 0 {
+	if r.Priority != nil {
 		e.field(&m, 10)
-		e.uint(uint64(r.Priority))
+		e.uint(uint64(*r.Priority))
 	}
 	if r.Override {
 		e.field(&m, 235)
@@ -3471,9 +3514,17 @@ func (r *PolicySetRequest) encode(e *encoder) {
 		e.field(&m, 33)
 		e.text(r.After)
 	}
-	if r.MaxTotalBytes != 0 {
+	if r.MaxTotalBytes != nil {
 		e.field(&m, 253)
-		e.uint(r.MaxTotalBytes)
+		e.uint(*r.MaxTotalBytes)
+	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
 	}
 	e.endRecord(m)
 }
@@ -3486,9 +3537,9 @@ func (r *PolicySetRequest) decode(d *decoder) {
 		case 4:
 			r.Attributes = d.values()
 		case 31:
-			r.Limit = uint32(d.uint())
+			r.Limit = Ptr(uint32(d.uint()))
 		case 10:
-			r.Priority = uint32(d.uint())
+			r.Priority = Ptr(uint32(d.uint()))
 		case 235:
 			r.Override = d.bool()
 		case 236:
@@ -3496,7 +3547,11 @@ func (r *PolicySetRequest) decode(d *decoder) {
 		case 33:
 			r.After = d.text()
 		case 253:
-			r.MaxTotalBytes = d.uint()
+			r.MaxTotalBytes = Ptr(d.uint())
+		case 34:
+			r.Force = d.bool()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -4823,6 +4878,10 @@ type TopicSetRequest struct {
 	Access TopicAccess
 	// DedupWindow: how long the dedup id of a publish is remembered, also for stored ids; 5 minutes at first.
 	DedupWindow time.Duration
+	// Force: make the change even if it deletes stored data.
+	Force bool
+	// DryRun: only check the request, and change nothing.
+	DryRun bool
 }
 
 func (r *TopicSetRequest) encode(e *encoder) {
@@ -4853,6 +4912,14 @@ func (r *TopicSetRequest) encode(e *encoder) {
 		e.field(&m, 457)
 		e.duration(r.DedupWindow)
 	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
+	if r.DryRun {
+		e.field(&m, 147)
+		e.bool(r.DryRun)
+	}
 	e.endRecord(m)
 }
 
@@ -4873,6 +4940,10 @@ func (r *TopicSetRequest) decode(d *decoder) {
 			r.Access = TopicAccess(d.uint())
 		case 457:
 			r.DedupWindow = d.duration()
+		case 34:
+			r.Force = d.bool()
+		case 147:
+			r.DryRun = d.bool()
 		default:
 			d.skip()
 		}
@@ -7429,6 +7500,8 @@ type QueueInfo struct {
 	Lag uint64
 	// MayRest: it is a consumer group that leaves its topic's subscribers while it is absent.
 	MayRest bool
+	// FormerDeadLetter: a queue that holds dead letters of this one, but is no longer its dead_letter.
+	FormerDeadLetter string
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -7597,6 +7670,10 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 955)
 		e.bool(r.MayRest)
 	}
+	if r.FormerDeadLetter != "" {
+		e.field(&m, 530)
+		e.text(r.FormerDeadLetter)
+	}
 	e.endRecord(m)
 }
 
@@ -7685,6 +7762,8 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.Lag = d.uint()
 		case 955:
 			r.MayRest = d.bool()
+		case 530:
+			r.FormerDeadLetter = d.text()
 		default:
 			d.skip()
 		}

@@ -197,6 +197,11 @@ export class AlreadyDecided extends HoldfastError {
   readonly status: "AlreadyDecided";
 }
 
+/** The change would delete stored data. */
+export class ForceRequired extends HoldfastError {
+  readonly status: "ForceRequired";
+}
+
 /** The bundle has finished, or was cancelled or abandoned. */
 export class BundleEnded extends HoldfastError {
   readonly status: "BundleEnded";

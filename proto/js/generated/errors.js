@@ -238,6 +238,12 @@ class AlreadyDecided extends HoldfastError {
   static category = "client";
 }
 
+class ForceRequired extends HoldfastError {
+  static code = 40;
+  static status = "ForceRequired";
+  static category = "client";
+}
+
 class BundleEnded extends HoldfastError {
   static code = 48;
   static status = "BundleEnded";
@@ -284,5 +290,6 @@ module.exports = {
   PushTargetChanged,
   Frozen,
   AlreadyDecided,
+  ForceRequired,
   BundleEnded,
 };

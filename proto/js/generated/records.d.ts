@@ -160,9 +160,11 @@ export interface QueueCreateInput {
   fromFirst?: boolean;
   /**
    * with `ensure`: if the queue exists, set the given attributes, except those that a policy overrides. Without
-   * it, they are only for a new queue. A change that could delete what the queue holds fails with QueueExists
+   * it, they are only for a new queue
    */
   update?: boolean;
+  /** with `ensure`: make the change even if it deletes stored data */
+  force?: boolean;
 }
 
 export interface QueueSetInput {
@@ -174,6 +176,10 @@ export interface QueueSetInput {
   labels?: Readonly<Record<string, unknown>>;
   /** fail with VersionMismatch unless the queue has these labels (null = absent), or already has `labels` */
   ifLabels?: Readonly<Record<string, unknown>>;
+  /** make the change even if it deletes stored data */
+  force?: boolean;
+  /** only check the request, and change nothing */
+  dryRun?: boolean;
 }
 
 export interface QueueShowInput {
@@ -195,7 +201,7 @@ export interface QueueListInput {
 export interface QueueDeleteInput {
   /** name of the queue */
   queue: string;
-  /** delete it even if it has messages or is a dead-letter queue */
+  /** delete it even if it has messages or rules, or is a dead-letter queue */
   force?: boolean;
 }
 
@@ -666,6 +672,10 @@ export interface TopicHistoryInput {
   keep?: Duration;
   /** time without a consumer after which a group rests; 5 minutes at first, 0 = never */
   absentAfter?: Duration;
+  /** make the change even if it deletes stored data */
+  force?: boolean;
+  /** only check the request, and change nothing */
+  dryRun?: boolean;
 }
 
 export interface MemberAddInput {
@@ -753,13 +763,13 @@ export interface TopicSubscribeInput {
   topic: string;
   /** name of the queue; it must exist */
   queue: string;
-  /** tag filter; absent = every message */
+  /** tag filter; `*` = every message, as at first */
   filter?: string;
   /** get only the messages that match no ordinary subscription */
   fallback?: boolean;
   /** labels to set in the same step, as with TOPIC_LABEL */
   labels?: Readonly<Record<string, unknown>>;
-  /** a filter expression over attributes, such as `region = 'eu' AND amount > 100`; absent = none */
+  /** a filter expression over attributes, such as `region = 'eu' AND amount > 100`; `*` = none, as at first */
   where?: string;
   /**
    * the one of `labels` that names the subscription: fail with InUse if another subscription of the topic has the
@@ -850,7 +860,7 @@ export interface RecurSetInput {
   every?: Duration;
   /** cron expression; give this or `every` */
   cron?: string;
-  /** with `cron`: a time zone such as `Europe/Berlin`; absent = UTC */
+  /** with `cron`: a time zone such as `Europe/Berlin`; absent = that of the rule which it replaces, or else UTC */
   zone?: string;
   /** with `zone`: the zone's rules. The node fills this in, and ignores a client's value */
   zoneData?: Uint8Array;
@@ -902,6 +912,10 @@ export interface PolicySetInput {
   after?: string;
   /** the budget for all that matching queues and topics store; 0 = none. With it, `limit` also counts topics */
   maxTotalBytes?: number | bigint;
+  /** make the change even if it deletes stored data */
+  force?: boolean;
+  /** only check the request, and change nothing */
+  dryRun?: boolean;
 }
 
 export interface PolicyListInput {
@@ -1230,6 +1244,10 @@ export interface TopicSetInput {
   access?: number | bigint;
   /** how long the dedup id of a publish is remembered, also for stored ids; 5 minutes at first */
   dedupWindow?: Duration;
+  /** make the change even if it deletes stored data */
+  force?: boolean;
+  /** only check the request, and change nothing */
+  dryRun?: boolean;
 }
 
 export interface ExplainInput {
@@ -1913,6 +1931,8 @@ export interface QueueInfo {
   lag: number;
   /** it is a consumer group that leaves its topic's subscribers while it is absent */
   mayRest: boolean;
+  /** a queue that holds dead letters of this one, but is no longer its `dead_letter` */
+  formerDeadLetter: string;
 }
 
 export interface QueueListReply {
@@ -3128,7 +3148,7 @@ export interface Ops {
   queueCreate(request: QueueCreateInput): Promise<QueueCreateReply>;
   /**
    * Change the attributes of a queue. The change takes effect at once. Attributes that are not given keep their
-   * values.
+   * values. Without `force`, a change that would delete stored data fails with ForceRequired.
    */
   queueSet(request: QueueSetInput): Promise<unknown>;
   /** Show the attributes and counters of a queue. */
@@ -3136,9 +3156,9 @@ export interface Ops {
   /** List queues. They are ordered by name, and returned in pages. */
   queueList(request?: QueueListInput): Promise<QueueListReply>;
   /**
-   * Delete a queue. Without `force`, it fails with QueueNotEmpty if the queue has messages, and with InUse if it
-   * is another queue's dead-letter queue. The name can be reused at once; the old receipts are not valid in the
-   * new queue.
+   * Delete a queue. Without `force`, it fails with QueueNotEmpty if the queue has messages or recurring rules, and
+   * with InUse if it is another queue's dead-letter queue. The name can be reused at once; the old receipts are
+   * not valid in the new queue.
    */
   queueDelete(request: QueueDeleteInput): Promise<CountReply>;
   /**
@@ -3317,8 +3337,8 @@ export interface Ops {
   /** Create a topic. It is not an error if the topic exists. */
   topicCreate(request: TopicCreateInput): Promise<ExistedReply>;
   /**
-   * Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions or holds timers or
-   * prepared messages. Messages that were already routed stay in their queues.
+   * Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions, or holds timers,
+   * prepared messages or messages in its history. Messages that were already routed stay in their queues.
    */
   topicDelete(request: TopicDeleteInput): Promise<unknown>;
   /** Show a topic and its subscriptions. */
@@ -3327,8 +3347,8 @@ export interface Ops {
   topicList(request?: TopicListInput): Promise<TopicListReply>;
   /**
    * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and
-   * `where`. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a
-   * filter.
+   * `where`. Subscribing again replaces those that it names, and `*` removes one. A topic has at most 1024
+   * subscriptions, of which 256 can have a filter.
    */
   topicSubscribe(request: TopicSubscribeInput): Promise<ExistedReply>;
   /** Unsubscribe a queue from a topic. Fails with NotFound if there is no such subscription. */
@@ -3366,8 +3386,9 @@ export interface Ops {
   /** List the recurring messages of a queue. They are ordered by key, and returned in pages. */
   recurList(request: RecurListInput): Promise<RecurListReply>;
   /**
-   * Create, replace or remove a policy. A policy is identified by `pattern` and `override`. Empty `attributes`
-   * without `limit` and `max_total_bytes` remove it. One request visits at most 256 existing queues.
+   * Create, replace or remove a policy. A policy is identified by `pattern` and `override`. A limit or priority
+   * that is absent stays as it is. The policy is removed if it is left without attributes and limits, and by a
+   * request that has empty `attributes` and names neither a limit nor a priority.
    */
   policySet(request: PolicySetInput): Promise<PolicySetReply>;
   /** List policies. With `queue`, `manage` on that queue is enough. */

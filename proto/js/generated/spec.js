@@ -100,6 +100,7 @@ const queueCreateRecord = {
   reserve: { number: 674, type: "bool" },
   fromFirst: { number: 952, type: "bool" },
   update: { number: 567, type: "bool" },
+  force: { number: 34, type: "bool" },
 };
 
 /** @type {Table} */
@@ -108,6 +109,8 @@ const queueSetRecord = {
   attributes: { number: 4, type: "map" },
   labels: { number: 230, type: "map" },
   ifLabels: { number: 251, type: "map" },
+  force: { number: 34, type: "bool" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -439,6 +442,8 @@ const topicHistoryRecord = {
   topic: { number: 45, type: "text" },
   keep: { number: 950, type: "duration" },
   absentAfter: { number: 951, type: "duration" },
+  force: { number: 34, type: "bool" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -603,6 +608,8 @@ const policySetRecord = {
   existing: { number: 236, type: "bool" },
   after: { number: 33, type: "text" },
   maxTotalBytes: { number: 253, type: "uint" },
+  force: { number: 34, type: "bool" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -836,6 +843,8 @@ const topicSetRecord = {
   maxHeld: { number: 454, type: "int" },
   access: { number: 559, type: "uint" },
   dedupWindow: { number: 457, type: "duration" },
+  force: { number: 34, type: "bool" },
+  dryRun: { number: 147, type: "bool" },
 };
 
 /** @type {Table} */
@@ -1373,6 +1382,7 @@ const queueInfoRecord = {
   stuckBundles: { number: 907, type: "uint" },
   lag: { number: 954, type: "uint" },
   mayRest: { number: 955, type: "bool" },
+  formerDeadLetter: { number: 530, type: "text" },
   [BLANK]: () => ({
     attributes: {},
     name: "",
@@ -1415,6 +1425,7 @@ const queueInfoRecord = {
     stuckBundles: 0,
     lag: 0,
     mayRest: false,
+    formerDeadLetter: "",
   }),
 };
 

@@ -94,8 +94,8 @@ class Queue {
   }
 
   /** @type {api.Queue<T>["set"]} */
-  async set(attributes) {
-    await this.#call(Op.QUEUE_SET, { attributes: queueAttributes(attributes) });
+  async set(attributes, { force } = {}) {
+    await this.#call(Op.QUEUE_SET, { attributes: queueAttributes(attributes), force });
   }
 
   async stats() {

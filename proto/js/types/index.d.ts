@@ -226,8 +226,8 @@ export interface Queue<T = unknown> {
   create(attributes?: records.QueueAttributes): Promise<boolean>;
   /** Creates the queue if it is missing, and resolves to whether it did. Otherwise it sets these attributes. */
   ensure(attributes?: records.QueueAttributes): Promise<boolean>;
-  /** Changes these attributes of the queue, and keeps the others. */
-  set(attributes: records.QueueAttributes): Promise<void>;
+  /** Changes these attributes of the queue, and keeps the others. A change that deletes stored data needs `force`. */
+  set(attributes: records.QueueAttributes, options?: { force?: boolean | undefined }): Promise<void>;
   /** The queue's counters, such as `ready`, `leased` and `scheduled`. */
   stats(): Promise<records.QueueInfo>;
   /** Resolves when a majority of the nodes has stored the message. It is stored once, despite retries. */
@@ -285,7 +285,7 @@ export interface Topic<T = unknown> {
   readonly name: string;
   /** Resolves to false if the topic existed. */
   create(): Promise<boolean>;
-  /** Lets a queue get the topic's messages, or those whose tag passes `filter`. */
+  /** Lets a queue get the topic's messages, or those that pass the filters. An omitted one stays, and "*" removes one. */
   subscribe(queue: string, options?: { filter?: string | undefined; where?: string | undefined }): Promise<void>;
   /** Puts a copy of the message into each subscribed queue whose filter matches, atomically. */
   publish(body: string | Uint8Array, options?: MessageOptions & Abortable): Promise<PublishResult>;

@@ -58,6 +58,7 @@ from .errors import (
     PushTargetChanged,
     Frozen,
     AlreadyDecided,
+    ForceRequired,
     BundleEnded,
 )
 
@@ -139,6 +140,7 @@ __all__ = [
     "PushTargetChanged",
     "Frozen",
     "AlreadyDecided",
+    "ForceRequired",
     "BundleEnded",
     # END exported errors
 ]

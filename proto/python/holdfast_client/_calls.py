@@ -130,9 +130,12 @@ def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     return created
 
 
-def set(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[None]:
-    """Change these attributes of the queue. The others keep their values."""
-    yield Request(Op.QUEUE_SET, _with_attributes(self, attributes))
+def set(self: Named, *, force: bool = False, **attributes: Unpack[QueueAttributes]) -> Plan[None]:
+    """Change these attributes of the queue. The others keep their values.
+
+    Without `force`, a change that would delete stored data raises ForceRequired.
+    """
+    yield Request(Op.QUEUE_SET, {**_with_attributes(self, attributes), Field.FORCE: force or None})
 
 
 def stats(self: Named) -> Plan[QueueInfo]:

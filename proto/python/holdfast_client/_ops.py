@@ -87,6 +87,7 @@ def queue_create(
     reserve: bool | None = None,
     from_first: bool | None = None,
     update: bool | None = None,
+    force: bool | None = None,
 ) -> Plan[records.QueueCreateReply]:
     """Create a queue. If it already exists with the same attributes, the response has `existed`. With other attributes
     the request fails with QueueExists, and `element` names the first attribute that differs."""
@@ -104,6 +105,8 @@ def queue_create(
         fields[952] = from_first
     if update is not None:
         fields[567] = update
+    if force is not None:
+        fields[34] = force
     return records.QueueCreateReply.decode((yield Request(Op.QUEUE_CREATE, fields)).fields)
 
 
@@ -115,9 +118,11 @@ def queue_set(
     attributes: dict[str, Any],
     labels: dict[str, Any] | None = None,
     if_labels: dict[str, Any] | None = None,
+    force: bool | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[None]:
     """Change the attributes of a queue. The change takes effect at once. Attributes that are not given keep their
-    values."""
+    values. Without `force`, a change that would delete stored data fails with ForceRequired."""
     fields: Fields = {}
     fields[1] = queue
     fields[4] = attributes
@@ -125,6 +130,10 @@ def queue_set(
         fields[230] = labels
     if if_labels is not None:
         fields[251] = if_labels
+    if force is not None:
+        fields[34] = force
+    if dry_run is not None:
+        fields[147] = dry_run
     yield Request(Op.QUEUE_SET, fields)
 
 
@@ -169,9 +178,9 @@ def queue_delete(
     queue: str,
     force: bool | None = None,
 ) -> Plan[records.CountReply]:
-    """Delete a queue. Without `force`, it fails with QueueNotEmpty if the queue has messages, and with InUse if it is
-    another queue's dead-letter queue. The name can be reused at once; the old receipts are not valid in the new
-    queue."""
+    """Delete a queue. Without `force`, it fails with QueueNotEmpty if the queue has messages or recurring rules, and
+    with InUse if it is another queue's dead-letter queue. The name can be reused at once; the old receipts are not
+    valid in the new queue."""
     fields: Fields = {}
     fields[1] = queue
     if force is not None:
@@ -791,6 +800,8 @@ def topic_history(
     topic: str,
     keep: timedelta | None = None,
     absent_after: timedelta | None = None,
+    force: bool | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[None]:
     """Let a topic keep a history, or change its settings. The history has the messages that the topic routes from now
     on. A queue named `TOPIC:GROUP` gets them when it subscribes, and again with REPLAY. A setting that is absent stays
@@ -801,6 +812,10 @@ def topic_history(
         fields[950] = milliseconds(keep)
     if absent_after is not None:
         fields[951] = milliseconds(absent_after)
+    if force is not None:
+        fields[34] = force
+    if dry_run is not None:
+        fields[147] = dry_run
     yield Request(Op.TOPIC_HISTORY, fields)
 
 
@@ -962,8 +977,8 @@ def topic_delete(
     topic: str,
     force: bool | None = None,
 ) -> Plan[None]:
-    """Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions or holds timers or
-    prepared messages. Messages that were already routed stay in their queues."""
+    """Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions, or holds timers, prepared
+    messages or messages in its history. Messages that were already routed stay in their queues."""
     fields: Fields = {}
     fields[45] = topic
     if force is not None:
@@ -1024,7 +1039,8 @@ def topic_subscribe(
     version: int | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
-    Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter."""
+    Subscribing again replaces those that it names, and `*` removes one. A topic has at most 1024 subscriptions, of
+    which 256 can have a filter."""
     fields: Fields = {}
     fields[45] = topic
     fields[1] = queue
@@ -1239,9 +1255,12 @@ def policy_set(
     existing: bool | None = None,
     after: str | None = None,
     max_total_bytes: int | None = None,
+    force: bool | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[records.PolicySetReply]:
-    """Create, replace or remove a policy. A policy is identified by `pattern` and `override`. Empty `attributes`
-    without `limit` and `max_total_bytes` remove it. One request visits at most 256 existing queues."""
+    """Create, replace or remove a policy. A policy is identified by `pattern` and `override`. A limit or priority that
+    is absent stays as it is. The policy is removed if it is left without attributes and limits, and by a request that
+    has empty `attributes` and names neither a limit nor a priority."""
     fields: Fields = {}
     fields[234] = pattern
     fields[4] = attributes
@@ -1257,6 +1276,10 @@ def policy_set(
         fields[33] = after
     if max_total_bytes is not None:
         fields[253] = max_total_bytes
+    if force is not None:
+        fields[34] = force
+    if dry_run is not None:
+        fields[147] = dry_run
     return records.PolicySetReply.decode((yield Request(Op.POLICY_SET, fields)).fields)
 
 
@@ -1860,6 +1883,8 @@ def topic_set(
     max_held: int | None = None,
     access: records.TopicAccess | None = None,
     dedup_window: timedelta | None = None,
+    force: bool | None = None,
+    dry_run: bool | None = None,
 ) -> Plan[None]:
     """Change the settings of a topic. A setting that is absent stays as it is."""
     fields: Fields = {}
@@ -1876,6 +1901,10 @@ def topic_set(
         fields[559] = access
     if dedup_window is not None:
         fields[457] = milliseconds(dedup_window)
+    if force is not None:
+        fields[34] = force
+    if dry_run is not None:
+        fields[147] = dry_run
     yield Request(Op.TOPIC_SET, fields)
 
 

@@ -474,6 +474,7 @@ class Field:
     ALL: Final = 498
     DEAD: Final = 499
     DEAD_HELD: Final = 500
+    FORMER_DEAD_LETTER: Final = 530
     BACKOFF: Final = 550
     LAST_TRY: Final = 551
     ISOLATE: Final = 552

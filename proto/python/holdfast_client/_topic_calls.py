@@ -27,7 +27,10 @@ def create(self: Named) -> Plan[bool]:
 
 
 def subscribe(self: Named, queue: str, *, filter: str | None = None, where: str | None = None) -> Plan[None]:
-    """Let a queue get the topic's messages, or those whose tag matches `filter` and attributes match `where`."""
+    """Let a queue get the topic's messages, or those whose tag matches `filter` and attributes match `where`.
+
+    If the queue already subscribes, a filter that you omit stays, and "*" removes one.
+    """
     fields = {Field.TOPIC: self.name, Field.QUEUE: queue, Field.FILTER: filter, Field.WHERE: where}
     yield Request(Op.TOPIC_SUBSCRIBE, fields)
 

@@ -161,5 +161,9 @@ class AlreadyDecided(HoldfastError, code=39, category="client"):
     """The prepared message was decided the other way."""
 
 
+class ForceRequired(HoldfastError, code=40, category="client"):
+    """The change would delete stored data."""
+
+
 class BundleEnded(HoldfastError, code=48, category="client"):
     """The bundle has finished, or was cancelled or abandoned."""

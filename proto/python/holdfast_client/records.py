@@ -1176,6 +1176,8 @@ class QueueInfo:
     """at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset"""
     may_rest: bool
     """it is a consumer group that leaves its topic's subscribers while it is absent"""
+    former_dead_letter: str
+    """a queue that holds dead letters of this one, but is no longer its `dead_letter`"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1221,6 +1223,7 @@ class QueueInfo:
             stuck_bundles=fields.get(907, 0),
             lag=fields.get(954, 0),
             may_rest=fields.get(955, False),
+            former_dead_letter=fields.get(530, ""),
         )
 
 

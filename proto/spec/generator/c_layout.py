@@ -37,7 +37,7 @@ def kind(member: Member) -> str:
 
 def flag(member: Member) -> str | None:
     """Return the bool that tells whether the member is present, if it has one."""
-    return member.c_flag if kind(member) in ("BOUND", "OPTIONAL_ID") else None
+    return member.c_flag if member.keep_zero and kind(member) != "OPTIONAL_MS" else None
 
 
 def count(member: Member) -> str | None:

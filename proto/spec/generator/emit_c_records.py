@@ -72,6 +72,7 @@ def flags(member: Member, is_logged: bool) -> str:
         "FIELD_IN_JSON": member.json == "always",
         "FIELD_NOT_JSON": member.json == "never",
         "FIELD_TIME": member.field.unit == "time",
+        "FIELD_HARMLESS_BELOW": member.harmless_below,
         f"FIELD_FROM_LEVEL({member.level})": member.level > 1 and is_logged and not member.not_logged,
     }
     return " | ".join(name for name, is_set in chosen.items() if is_set)
@@ -104,7 +105,8 @@ def presence(record: Record) -> str:
     terms = [f"{sum(1 << i for i, member in enumerate(record.members) if member.always):#x}U"]
     for i, member in enumerate(record.members):
         if not member.always:
-            test = IS_PRESENT.get(kind(member), "{value} != {default}").format(
+            number = "{value} != {default}" + (" || {more}" if member.keep_zero else "")
+            test = IS_PRESENT.get(kind(member), number).format(
                 value=f"r->{member.c_member}", more=f"r->{flag(member) or count(member)}", default=member.default or 0
             )
             terms.append(f"(uint64_t)({test}) << {i}")

@@ -101,7 +101,8 @@ def level_text(op: Operation, served: int) -> str:
     """Every cluster that serves has the level `served`, so only higher ones are worth a sentence."""
     members = (member for record in op.request.walk() for member in record.own) if op.request else ()
     text = f" Needs cluster level {op.level}." if op.level > served else ""
-    late = (member for member in members if member.level > max(served, op.level) and not member.log_only)
+    checked = (member for member in members if not member.log_only and not member.harmless_below)
+    late = (member for member in checked if member.level > max(served, op.level))
     return text + "".join(f" `{member.name}` needs cluster level {member.level}." for member in late)
 
 

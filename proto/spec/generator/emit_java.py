@@ -105,7 +105,7 @@ def member_types(spec: Spec, member: Member) -> tuple[str, str, str, str]:
             return f"List<{name}>", f"List<{name}>", "List.of()", "records"
         return name, name, "", "record"
     stored, shown, absent, method = SIMPLE[member.field.unit or member.type]
-    if member.keep_zero:
+    if member.keep_zero and member.type != "uint":  # A setter that takes a Long would reject an int.
         return stored, stored, "", method
     if member.default and shown == "long":
         absent = f"{member.default.value}L"

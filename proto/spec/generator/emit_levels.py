@@ -40,7 +40,7 @@ class Tables:
         """The rules of a record in something that needs the level `known`."""
         rules = []
         for member in record.own if record else ():
-            if not member.log_only:
+            if not member.log_only and not member.harmless_below:
                 inner = self.attributes if member.of_queue else self.fields(member.record, 1)
                 rules += self.rule(member.field.number, member.name, member.level, known, inner)
         return rules

@@ -14,7 +14,7 @@ VALUE_TYPES = ("nil", "bool", "int", "float", "text", "bytes", "array")
 TYPES_OF_KEY = {
     "range": ("uint", "int", "text", "bytes", "map", "texts", "maps"),
     "default": ("uint", "int"),
-    "keep_zero": ("int", "id"),
+    "keep_zero": ("uint", "int", "id"),
     "is_name": ("text", "texts"),
     "cut": ("text",),
     "cut_middle": ("text",),
@@ -116,6 +116,7 @@ class Records:
             range=self.range(entry),
             default=self.number(entry, "default"),
             level=entry.integer("level", 1, 0xFFFF, 1),
+            harmless_below=entry.flag("harmless_below"),
             not_logged=entry.flag("not_logged"),
             of_queue=entry.flag("of_queue"),
             required=entry.flag("required"),

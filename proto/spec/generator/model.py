@@ -64,6 +64,7 @@ class Member:
     range: tuple[Number, Number] | None  # of the value, the length or the count
     default: Number | None
     level: int
+    harmless_below: bool
     not_logged: bool
     of_queue: bool
     required: bool

@@ -178,6 +178,14 @@ static uint32_t find_place(const struct budget_table *t,
 }
 
 /* Returns NULL if there is no memory. */
+struct charge budget_count_use(struct machine *m, struct slice pattern)
+{
+    struct budget b = {.pattern = pattern, .stem = pattern_stem(pattern)};
+
+    pattern_compile(pattern, &b.automaton);
+    return count_use(m, &b);
+}
+
 static struct budget *add_budget(struct machine *m, const struct op_policy_info *policy)
 {
     struct budget_table *t = &m->budgets;

@@ -46,6 +46,8 @@ int budget_load(struct machine *m);
 void budget_table_done(struct budget_table *t);
 /* Follow a policy that was set or removed. A new budget visits every queue and its own topics. */
 void budget_follow_policy(struct machine *m, const struct op_policy_info *policy);
+/* What a budget with this pattern would count. It visits every queue, and the matching topics. */
+struct charge budget_count_use(struct machine *m, struct slice pattern);
 
 void budget_add_queue(struct machine *m, struct queue *q);
 void budget_remove_queue(struct machine *m, struct queue *q);

@@ -5,12 +5,18 @@
 #include "proto/slice_ops.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/loss.h"
 #include "raftlog/rules/pattern.h"
 #include "raftlog/rules/policy_order.h"
 #include "raftlog/rules/refuse.h"
 
 /* Applying this many policies to a queue takes about as long as changing it. */
 #define POLICIES_PER_VISIT 4U
+/* So does visiting this many records to see what the change deletes. */
+#define RECORDS_PER_VISIT 64U
+
+/* From this level on, a limit or priority that a request omits stays as it is. */
+#define LEVEL_LIMITS_KEPT 11U
 
 /* The weakest first. They borrow from the table, until a policy changes. */
 struct policies {
@@ -150,9 +156,35 @@ int policy_check_change(struct machine *m, const struct queue *q,
 
 /* ---- queues that exist ---- */
 
+/* The policies for a queue once `changed`, which applies to it, is in the table. */
+static void gather_with(const struct machine *m, struct slice name,
+                        const struct policy *changed, struct policies *out)
+{
+    const struct policy *old =
+        policy_table_find(&m->policies, changed->info.pattern, changed->info.override);
+    struct policies stored;
+    bool is_placed = false;
+
+    gather(m, name, &stored);
+    out->count = 0;
+    for (uint32_t i = 0; i < stored.count; i++) {
+        if (!is_placed &&
+            policy_by_strength(&changed->info, &stored.items[i]->info) < 0) {
+            out->items[out->count++] = changed;
+            is_placed = true;
+        }
+        if (stored.items[i] != old) {
+            out->items[out->count++] = stored.items[i];
+        }
+    }
+    if (!is_placed) {
+        out->items[out->count++] = changed;
+    }
+}
+
 /* The attributes that the policy names, as all policies for the queue have them together.
  * False: they do not go with its other attributes. */
-static bool changed_config(struct machine *m, const struct op_policy_set *op,
+static bool changed_config(struct machine *m, const struct policy *policy,
                            const struct queue *q, struct queue_config *config)
 {
     struct slice name = slice_of(q->name, q->name_len);
@@ -164,12 +196,12 @@ static bool changed_config(struct machine *m, const struct op_policy_set *op,
     config->level = m->level;
     config->changed_ms = m->now_ms;
     laid = *config;
-    gather(m, name, &found);
+    gather_with(m, name, policy, &found);
     if (lay(m, &found, false, &laid, &error) != HF_OK ||
         lay(m, &found, true, &laid, &error) != HF_OK) {
         return false;
     }
-    queue_config_copy_named(op->attributes, &laid, config);
+    queue_config_copy_named(policy->info.attributes, &laid, config);
     return (config->value[QUEUE_retry] != RETRY_STEPS ||
             config->value[QUEUE_retry_steps] > 0) &&
            queue_config_check_order(name, config, &m->arena, &error) == HF_OK &&
@@ -178,13 +210,13 @@ static bool changed_config(struct machine *m, const struct op_policy_set *op,
             dead_letter_check(m, name, config, &error) == HF_OK);
 }
 
-static void change_queue(struct machine *m, const struct op_policy_set *op,
+static void change_queue(struct machine *m, const struct policy *policy,
                          struct queue *q, struct op_policy_set_reply *reply)
 {
     BLAME(m, q->number);
     struct queue_config config;
 
-    if (queue_is_frozen(q) || !changed_config(m, op, q, &config)) {
+    if (queue_is_frozen(q) || !changed_config(m, policy, q, &config)) {
         reply->skipped++;
     } else if (queue_config_differs(&q->config, &config) != QUEUE_ATTRIBUTES) {
         q->flags |= QUEUE_OF_POLICY;
@@ -207,23 +239,70 @@ static struct queue *next_queue(struct machine *m, struct slice stem,
     return more && slice_starts_with(name, stem) ? queue_find(&m->queues, name) : NULL;
 }
 
-static void change_queues(struct machine *m, const struct op_policy_set *op,
+/* What a queue that the policy changes adds to the cost of a step. */
+static uint64_t cost_of_change(const struct machine *m, const struct queue *q)
+{
+    return q->groups / 8 + /* they may have been reviewed */
+           (m->level >= 7 ? m->policies.count / POLICIES_PER_VISIT : 0);
+}
+
+/* Look for a loss in the queues of one step. *checked is the number of queues that this has passed. */
+static int check_queues(struct machine *m, const struct policy *policy,
+                        struct slice after, uint32_t *checked, struct op_error *error)
+{
+    const struct slice stem = pattern_stem(policy->info.pattern);
+    struct slice name = after;
+    struct op_error later;
+    uint32_t visited = 0;
+    uint32_t losers = 0;
+    bool is_last = false;
+
+    *checked = 0;
+    for (uint64_t cost = 0;
+         !is_last && !STEP_REACHED(POLICY_QUEUES, cost + visited / RECORDS_PER_VISIT);
+         cost++) {
+        const struct queue *q = next_queue(m, stem, name);
+        struct queue_config config;
+
+        ++*checked;
+        is_last = q == NULL;
+        name = q != NULL ? slice_of(q->name, q->name_len) : name;
+        if (q != NULL &&
+            policy_is_for(policy->info.pattern, policy->info.attributes, name)) {
+            losers += !queue_is_frozen(q) && changed_config(m, policy, q, &config) &&
+                      loss_check(m, q, &config, &visited,
+                                 losers == 0 ? error : &later) != HF_OK;
+            cost += cost_of_change(m, q);
+        }
+    }
+    if (losers > 1 || (losers == 1 && !is_last)) {
+        error->message =
+            refuse_text(&m->arena, "%s%u queue%s would lose data; for example, %.*s",
+                        is_last ? "" : "at least ", losers, losers == 1 ? "" : "s",
+                        (int)error->message.len, (const char *)error->message.data);
+    }
+    return losers > 0 ? HF_E_FORCE_REQUIRED : HF_OK;
+}
+
+/* Change a step of queues, and no more than `most`. */
+static void change_queues(struct machine *m, const struct policy *policy,
+                          struct slice after, uint32_t most,
                           struct op_policy_set_reply *reply)
 {
-    struct slice stem = pattern_stem(op->pattern);
-    struct slice name = op->after;
+    const struct slice stem = pattern_stem(policy->info.pattern);
+    struct slice name = after;
 
-    for (uint64_t cost = 0; !STEP_REACHED(POLICY_QUEUES, cost); cost++) {
+    for (uint64_t cost = 0; !STEP_REACHED(POLICY_QUEUES, cost) && most > 0;
+         cost++, most--) {
         struct queue *q = next_queue(m, stem, name);
 
         if (q == NULL) {
             return;
         }
         name = slice_of(q->name, q->name_len);
-        if (policy_is_for(op->pattern, op->attributes, name)) {
-            change_queue(m, op, q, reply);
-            cost += q->groups / 8; /* they may have been reviewed */
-            cost += m->level >= 7 ? m->policies.count / POLICIES_PER_VISIT : 0;
+        if (policy_is_for(policy->info.pattern, policy->info.attributes, name)) {
+            change_queue(m, policy, q, reply);
+            cost += cost_of_change(m, q);
         }
     }
     reply->after = name;
@@ -231,36 +310,63 @@ static void change_queues(struct machine *m, const struct op_policy_set *op,
 
 /* ---- set and list ---- */
 
-static bool removes(const struct op_policy_set *op)
+static bool is_empty(const struct op_policy_info *info)
 {
     struct pack_reader r;
     uint32_t count = 0;
 
-    pack_reader_init(&r, op->attributes);
-    return op->queues_max == 0 && op->max_total_bytes == 0 &&
+    pack_reader_init(&r, info->attributes);
+    return info->queues_max == 0 && info->max_total_bytes == 0 &&
            pack_read_map(&r, &count) == HF_OK && count == 0;
 }
 
-int check_policy_set(struct machine *m, const struct op_policy_set *op,
-                     struct op_error *error)
+/* The policy as the request leaves it. It is removed if that is empty. */
+static struct op_policy_info info_of(const struct machine *m,
+                                     const struct op_policy_set *op)
+{
+    const struct policy *old =
+        policy_table_find(&m->policies, op->pattern, op->override);
+    struct op_policy_info info = {.pattern = op->pattern,
+                                  .attributes = op->attributes,
+                                  .queues_max = op->queues_max,
+                                  .max_total_bytes = op->max_total_bytes,
+                                  .priority = op->priority,
+                                  .override = op->override};
+    const bool keeps_limit = !op->has_queues_max && op->queues_max == 0;
+    const bool keeps_budget = !op->has_max_total_bytes && op->max_total_bytes == 0;
+    const bool keeps_priority = !op->has_priority && op->priority == 0;
+
+    if (m->level < LEVEL_LIMITS_KEPT || old == NULL ||
+        (is_empty(&info) && keeps_limit && keeps_budget && keeps_priority)) {
+        return info;
+    }
+    info.queues_max = keeps_limit ? old->info.queues_max : info.queues_max;
+    info.max_total_bytes =
+        keeps_budget ? old->info.max_total_bytes : info.max_total_bytes;
+    info.priority = keeps_priority ? old->info.priority : info.priority;
+    return info;
+}
+
+static int check_values(struct machine *m, const struct op_policy_info *info,
+                        struct op_error *error)
 {
     struct queue_config config;
     const uint32_t others =
         m->policies.count -
-        (policy_table_find(&m->policies, op->pattern, op->override) != NULL);
+        (policy_table_find(&m->policies, info->pattern, info->override) != NULL);
 
-    if (!pattern_is_valid(op->pattern)) {
+    if (!pattern_is_valid(info->pattern)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
                       "a pattern can contain the characters of queue names, * ? and "
                       "[a-z]; a comma separates patterns and ! excludes one, as in "
                       "mail/*,!*-dead");
     }
-    if (STEP_REACHED(MOST_POLICIES, others) && !removes(op)) {
+    if (STEP_REACHED(MOST_POLICIES, others) && !is_empty(info)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
                       "the limit of %u policies is reached: remove some", others);
     }
     queue_config_defaults(&config, m->level);
-    if (queue_config_parse(op->attributes, &config, &m->arena, &config, error) !=
+    if (queue_config_parse(info->attributes, &config, &m->arena, &config, error) !=
             HF_OK ||
         queue_config_check_order(slice_text("*"), &config, &m->arena, error) != HF_OK) {
         return error->status;
@@ -273,27 +379,52 @@ int check_policy_set(struct machine *m, const struct op_policy_set *op,
     return dead_letter_check(m, slice_text("*"), &config, error);
 }
 
+/* *most is the number of existing queues that the request may visit. */
+static int check_change(struct machine *m, const struct op_policy_set *op,
+                        const struct policy *policy, uint32_t *most,
+                        struct op_error *error)
+{
+    *most = UINT32_MAX;
+    if (check_values(m, &policy->info, error) != HF_OK) {
+        return error->status;
+    }
+    if (op->force || m->level < LEVEL_FORCE || is_empty(&policy->info)) {
+        return HF_OK;
+    }
+    if (loss_check_budget(m, &policy->info, error) != HF_OK) {
+        return error->status;
+    }
+    return op->existing || op->override
+               ? check_queues(m, policy, op->after, most, error)
+               : HF_OK;
+}
+
+int check_policy_set(struct machine *m, const struct op_policy_set *op,
+                     struct op_error *error)
+{
+    const struct policy policy = {.info = info_of(m, op)};
+    uint32_t most;
+
+    return check_change(m, op, &policy, &most, error);
+}
+
 void apply_policy_set(struct machine *m, const struct apply *a)
 {
     const struct op_policy_set *op = &a->request->policy_set;
-    const struct op_policy_info info = {.pattern = op->pattern,
-                                        .attributes = op->attributes,
-                                        .queues_max = op->queues_max,
-                                        .max_total_bytes = op->max_total_bytes,
-                                        .priority = op->priority,
-                                        .override = op->override};
+    const struct policy policy = {.info = info_of(m, op)};
+    uint32_t most;
 
-    if (check_policy_set(m, op, &a->reply->error) != HF_OK) {
+    if (check_change(m, op, &policy, &most, &a->reply->error) != HF_OK) {
         return;
     }
-    budget_follow_policy(m, &info);
-    if (removes(op)) {
+    budget_follow_policy(m, &policy.info);
+    if (is_empty(&policy.info)) {
         policy_table_remove(&m->policies, m->store, op->pattern, op->override);
         return;
     }
-    policy_table_put(&m->policies, m->store, &info);
+    policy_table_put(&m->policies, m->store, &policy.info);
     if (op->existing || op->override) {
-        change_queues(m, op, &a->reply->policy_set);
+        change_queues(m, &policy, op->after, most, &a->reply->policy_set);
     }
 }
 

@@ -46,6 +46,7 @@
       "the budget of a TOPIC_MODIFY for timers that are due")                          \
     X(MODIFY_KEYED, LIMIT_BATCH, 1, "messages with one key that a MODIFY visits")      \
     X(PARTITION_STEP, 256, 1, "messages that a receive moves into partitions")         \
+    X(LOSS_COUNTED, 4096, 1, "records that are visited to see what a change deletes")  \
     X(POLICY_QUEUES, 256, 1, "queues that a POLICY_SET visits")                        \
     X(DISPLACED_MESSAGES, LIMIT_DISPLACED, 1, "messages that make room for one send")  \
     X(SHORT_QUEUE, 16384, 1,                                                           \

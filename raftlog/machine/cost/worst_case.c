@@ -226,6 +226,19 @@ static struct cost firing(uint64_t budget)
 
 /* ---- queues and policies ---- */
 
+/* A change without `force` visits records to see what it would delete. Each attribute also seeks the
+ * first record of its indexes, and searches the history of jobs, whose results can be large. */
+static struct cost loss_search(bool force, uint64_t queues)
+{
+    const struct cost each = {
+        .reads = 384, .read_bytes = 192 * (uint64_t)LIMIT_RESULT, .memory_bytes = KIB};
+    struct cost cost = times(&each, force ? 0 : queues);
+
+    cost_add(&cost, &one_read,
+             force ? 0 : 2 * (uint64_t)STEP(LOSS_COUNTED) + 64 * queues);
+    return cost;
+}
+
 static struct cost label_change(struct slice labels, uint64_t most_bytes)
 {
     return (struct cost){.memory_bytes = labels.len > 0 ? 2 * most_bytes + 8 * KIB : 0};
@@ -253,6 +266,7 @@ static struct cost worst_queue_create(const struct op_queue_create *op)
     }
     if (op->update && !op->existed) {
         add(&cost, reconfiguration(STEP(REVIEW_GROUPS)));
+        add(&cost, loss_search(op->force, 1));
     }
     return cost;
 }
@@ -263,6 +277,7 @@ static struct cost worst_queue_set(const struct op_queue_set *op)
     struct cost cost = reconfiguration(STEP(REVIEW_GROUPS));
 
     add(&cost, label_change(op->labels, LIMIT_LABELS_BYTES));
+    add(&cost, loss_search(op->force, 1));
     return cost;
 }
 
@@ -315,11 +330,13 @@ static struct cost worst_policy_set(const struct op_policy_set *op)
 {
     struct cost cost = times(&one_read, op->queues_max > 0 ? STEP(MOST_QUEUES) + 1 : 0);
 
-    cost_add(&cost, &one_read, op->max_total_bytes > 0 ? STEP(MOST_TOPICS) + 1 : 0);
+    cost_add(&cost, &one_read,
+             op->max_total_bytes > 0 ? 2 * (STEP(MOST_TOPICS) + 1) : 0);
     if (op->existing || op->override) {
         const struct cost each = reconfiguration(8);
 
         cost_add(&cost, &each, STEP(POLICY_QUEUES));
+        add(&cost, loss_search(op->force, STEP(POLICY_QUEUES)));
         cost_add(&cost, &group_review, 8 * STEP(POLICY_QUEUES) + STEP(REVIEW_GROUPS));
     }
     cost.writes += 1;
@@ -667,6 +684,7 @@ static struct cost worst_topic_subscribe(const struct op_topic_subscribe *op)
 {
     struct cost cost = times(&topic_record, 6);
 
+    add(&cost, subscription_load);
     cost_add(&cost, &one_read, 4 * (uint64_t)STEP_MOST_SUBSCRIBERS);
     add(&cost,
         label_change(op->labels, 2 * (uint64_t)LIMIT_TOPIC_LABELS_BYTES + 8 * KIB));
@@ -717,7 +735,16 @@ static struct cost worst_topic_history(const struct op_topic_history *op)
 
     cost_add(&cost, &message_change, op->before.set ? STEP(PURGE_RECORDS) + 1 : 0);
     cost_add(&cost, &message_change, op->recalled.len / 8);
+    add(&cost, loss_search(op->force, 1));
     return cost;
+}
+
+/* The rule is stored as it was logged. The one that it replaces is loaded for its zone and its times. */
+static struct cost worst_recur_set(const struct op_recur_set *op)
+{
+    (void)op;
+    return (struct cost){
+        .reads = 2, .written_bytes = 64 * KIB, .memory_bytes = 136 * KIB};
 }
 
 /* Both queues in which the topic holds messages are created and changed. */
@@ -725,9 +752,11 @@ static struct cost worst_topic_set(const struct op_topic_set *op)
 {
     struct cost each = reconfiguration(0);
 
-    (void)op;
     add(&each, queue_creation);
-    return times(&each, 2);
+    struct cost cost = times(&each, 2);
+
+    add(&cost, loss_search(op->force, 1));
+    return cost;
 }
 
 static struct cost worst_topic_prepare(const struct op_topic_prepare *op)
@@ -845,7 +874,6 @@ FEW_RECORDS(topic_create, 0)
 FEW_RECORDS(bundle_open, 0)
 FEW_RECORDS(bundle_cancel, 0) /* A FIRE cancels its parts. */
 FEW_RECORDS(redrive_control, 0)
-FEW_RECORDS(recur_set, 64 * KIB) /* The rule is stored as it was logged. */
 FEW_RECORDS(recur_remove, 0)
 FEW_RECORDS(grant_set, 0)
 FEW_RECORDS(user_limit, 0)

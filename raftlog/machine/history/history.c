@@ -46,12 +46,11 @@ uint64_t history_charge(const struct history_job *job)
     return bytes;
 }
 
-/* A queue that has asked only for retained messages has limited what it keeps by their bytes. */
-static bool exceeds_retained_bytes(const struct queue *q)
+bool history_exceeds_bytes(const struct queue *q, const struct queue_config *config)
 {
-    const uint64_t limit = (uint64_t)q->config.value[QUEUE_retain_acked_bytes];
+    const uint64_t limit = (uint64_t)config->value[QUEUE_retain_acked_bytes];
 
-    return q->config.value[QUEUE_keep_finished] == 0 && limit != 0 &&
+    return config->value[QUEUE_keep_finished] == 0 && limit != 0 &&
            q->history.bytes > limit;
 }
 
@@ -65,8 +64,8 @@ static int64_t forget_at(struct machine *m, const struct queue *q, int64_t ended
     if (minds_budget && budget_is_overdrawn(m, q)) {
         return ended_ms;
     }
-    if (keep_ms > HISTORY_SHORT_MS &&
-        (exceeds_retained_bytes(q) || (minds_budget && budget_is_nearly_used(m, q)))) {
+    if (keep_ms > HISTORY_SHORT_MS && (history_exceeds_bytes(q, &q->config) ||
+                                       (minds_budget && budget_is_nearly_used(m, q)))) {
         return seen_time_end_of(gaps, ended_ms, HISTORY_SHORT_MS);
     }
     return seen_time_end_of(gaps, ended_ms, keep_ms);

@@ -61,6 +61,8 @@ uint64_t history_number_at(struct machine *m, const struct queue *q, int64_t tim
 
 /* ---- forgetting ---- */
 
+/* A queue that has asked only for retained messages has limited what it keeps by their bytes. */
+bool history_exceeds_bytes(const struct queue *q, const struct queue_config *config);
 /* Forget the oldest jobs that ended before this time, within the budget. Returns how many. */
 uint64_t history_forget(struct machine *m, struct queue *q, int64_t before_ms,
                         uint32_t *budget);

@@ -9,6 +9,19 @@
 /* The `stray_holder` of a queue whose messages went to more than one. */
 #define SEVERAL_HOLDERS UINT32_MAX
 
+#define FORMER_HOLDERS (sizeof((struct queue *)0)->former_holders / sizeof(uint32_t))
+
+static void note_former_holder(struct queue *source, const struct queue *holder)
+{
+    for (size_t i = 0; i < FORMER_HOLDERS; i++) {
+        if (source->former_holders[i] == 0 ||
+            source->former_holders[i] == holder->number) {
+            source->former_holders[i] = holder->number;
+            return;
+        }
+    }
+}
+
 static void add(struct machine *m, struct queue *holder, uint64_t id, int64_t change)
 {
     struct dead_letter letter;
@@ -29,7 +42,22 @@ static void add(struct machine *m, struct queue *holder, uint64_t id, int64_t ch
     if (source != NULL && source->stray_holder != holder->number) {
         source->stray_holder =
             source->stray_holder == 0 ? holder->number : SEVERAL_HOLDERS;
+        note_former_holder(source, holder);
     }
+}
+
+const struct queue *dead_count_former_holder(const struct machine *m,
+                                             const struct queue *source)
+{
+    for (size_t i = 0; i < FORMER_HOLDERS && source->former_holders[i] != 0; i++) {
+        const struct queue *holder =
+            queue_find_number(&m->queues, source->former_holders[i]);
+
+        if (holder != NULL && holder->strays_held != 0 && holder->name_len != 0) {
+            return holder;
+        }
+    }
+    return NULL;
 }
 
 bool dead_count_may_have_strays(const struct queue *holder, const struct queue *source)
@@ -94,6 +122,8 @@ bool dead_count_step(struct machine *m, uint32_t budget)
             m->queues.all[i]->dead_held = 0;
             m->queues.all[i]->strays_held = 0;
             m->queues.all[i]->stray_holder = 0;
+            memset(m->queues.all[i]->former_holders, 0,
+                   FORMER_HOLDERS * sizeof(uint32_t));
         }
         m->dead_counted_below = 1;
     }

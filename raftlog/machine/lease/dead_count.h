@@ -20,6 +20,9 @@
 
 /* If this is false after the walk, `holder` has no stray from `source`. */
 bool dead_count_may_have_strays(const struct queue *holder, const struct queue *source);
+/* A queue that has got strays from `source` and still has some strays, or NULL. */
+const struct queue *dead_count_former_holder(const struct machine *m,
+                                             const struct queue *source);
 
 /* Call this when a message enters an index of q. */
 void dead_count_enter(struct machine *m, struct queue *q, uint64_t id,

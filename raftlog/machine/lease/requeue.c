@@ -72,17 +72,16 @@ void requeue_remove(struct machine *m, const struct queue *q, uint64_t id,
                        requeue_key(key, q->number, slot->first_position_ms, id));
 }
 
-/* False: the index has no record of this queue. */
-static bool find_oldest(struct machine *m, const struct queue *q, int64_t *position_ms,
-                        uint64_t *id)
+bool requeue_first(struct machine *m, const struct queue *q, int64_t from_ms,
+                   uint64_t from_id, int64_t *position_ms, uint64_t *id)
 {
     uint8_t from[AGE_KEY_BYTES];
     struct slice key;
     struct slice value;
 
     if (m->level < LEVEL_REQUEUE ||
-        !store_seek(m->store, TREE_AGE, requeue_key(from, q->number, 0, 0), &key,
-                    &value) ||
+        !store_seek(m->store, TREE_AGE, requeue_key(from, q->number, from_ms, from_id),
+                    &key, &value) ||
         key.len != AGE_KEY_BYTES || memcmp(key.data, from, 4) != 0) {
         return false;
     }
@@ -96,7 +95,7 @@ int64_t requeue_oldest_ms(struct machine *m, const struct queue *q)
     int64_t position_ms;
     uint64_t id;
 
-    return find_oldest(m, q, &position_ms, &id) ? position_ms : INT64_MAX;
+    return requeue_first(m, q, 0, 0, &position_ms, &id) ? position_ms : INT64_MAX;
 }
 
 void requeue_expire(struct machine *m, struct queue *q, uint32_t *budget)
@@ -104,7 +103,7 @@ void requeue_expire(struct machine *m, struct queue *q, uint32_t *budget)
     int64_t position_ms;
     uint64_t id;
 
-    while (*budget > 0 && find_oldest(m, q, &position_ms, &id) &&
+    while (*budget > 0 && requeue_first(m, q, 0, 0, &position_ms, &id) &&
            place_retention_end(m, q, position_ms) <= m->now_ms) {
         uint32_t cost = 1;
         struct place place;

@@ -38,6 +38,9 @@ void requeue_put(struct machine *m, const struct queue *q, uint64_t id,
 void requeue_remove(struct machine *m, const struct queue *q, uint64_t id,
                     const struct slot *slot);
 
+/* The queue's first record in the index from this first position and id on. */
+bool requeue_first(struct machine *m, const struct queue *q, int64_t from_ms,
+                   uint64_t from_id, int64_t *position_ms, uint64_t *id);
 /* The earliest first position in the index, or INT64_MAX. */
 int64_t requeue_oldest_ms(struct machine *m, const struct queue *q);
 /* Remove the messages in the index whose retention has ended. */

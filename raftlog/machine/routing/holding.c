@@ -2,6 +2,7 @@
 #include "raftlog/machine/routing/holding.h"
 
 #include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/loss.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -150,11 +151,28 @@ static bool sets_timers(const struct op_topic_set *op)
     return op->has_max_held || op->dedup_window_ms != 0;
 }
 
+static int check_dedup_window(struct machine *m, const struct op_topic_set *op,
+                              struct op_error *error)
+{
+    const struct queue *q = queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS);
+
+    if (q == NULL || op->dedup_window_ms == 0 || op->force) {
+        return HF_OK;
+    }
+    struct queue_config config = q->config;
+
+    config.value[QUEUE_dedup_window] = op->dedup_window_ms;
+    return loss_check(m, q, &config, NULL, error);
+}
+
 int check_topic_set(struct machine *m, const struct op_topic_set *op,
                     struct op_error *error)
 {
     int rc = holding_check(m, op->topic, QUEUE_PREPARED, error);
 
+    if (rc == HF_OK) {
+        rc = check_dedup_window(m, op, error);
+    }
     if (rc == HF_OK && sets_timers(op) &&
         queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED) == NULL &&
         queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS) == NULL) {

@@ -10,6 +10,7 @@
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
+#include "raftlog/rules/keeping.h"
 #include "raftlog/rules/labels.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/timers.h"
@@ -18,6 +19,9 @@
 #include "raftlog/machine/routing/topic_history.h"
 
 #include <stdlib.h>
+
+/* From this level on, a filter that a request omits stays, and a bare word in `where` is rejected. */
+#define LEVEL_FILTERS_KEPT 11U
 
 #define FALLBACK    "||"
 #define WITH_WHERE  "||||"
@@ -431,6 +435,11 @@ int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
                       "with force",
                       (unsigned long long)history->acked);
     }
+    if (history != NULL && history->acked != 0 && !op->force && m->level >= LEVEL_FORCE) {
+        return refuse(&m->arena, error, HF_E_IN_USE, "topic",
+                      "the topic's history has %llu messages: delete it with force",
+                      (unsigned long long)history->acked);
+    }
     if (holding_count(m, op->topic) != 0 && !op->force) {
         return refuse(&m->arena, error, HF_E_IN_USE, "topic",
                       "the topic holds %llu timers or undecided messages: cancel or "
@@ -527,8 +536,43 @@ static int check_filtered(struct machine *m, const struct op_topic_subscribe *op
     return HF_OK;
 }
 
-int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op,
-                          struct op_error *error)
+/* Gives the request with the filters that the subscription is to have. They live in the arena. */
+static struct op_topic_subscribe with_kept_filters(struct machine *m,
+                                                   const struct op_topic_subscribe *op)
+{
+    const struct queue *q = queue_find(&m->queues, op->queue);
+    struct op_topic_subscribe whole = *op;
+    struct topic_subscription old = {0};
+    uint8_t key[TOPIC_SUB_KEY_MAX];
+    struct slice value;
+
+    if (m->level < LEVEL_FILTERS_KEPT || q == NULL || op->topic.len > LIMIT_QUEUE_NAME) {
+        return whole;
+    }
+    if (store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number), &value)) {
+        value.data = arena_copy(&m->arena, value.data, value.len);
+        const int rc =
+            value.data != NULL ? topic_subscription_decode(value, &old) : HF_E_MEMORY_LOW;
+
+        if (rc != HF_OK) {
+            store_fail(m->store, rc);
+            return whole;
+        }
+    }
+    if (op->filter.data == NULL && !filter_is_open(old.filter)) {
+        whole.filter = old.filter;
+    }
+    if (op->where.data == NULL) {
+        whole.where = old.where;
+    } else if (slice_equal(op->where, slice_text("*"))) {
+        whole.where = (struct slice){0};
+    }
+    return whole;
+}
+
+/* `op` has the filters that are kept, and `given` only those that the request names. */
+static int check_subscription(struct machine *m, const struct op_topic_subscribe *op,
+                              const struct op_topic_subscribe *given, struct op_error *error)
 {
     const struct queue *q = queue_find(&m->queues, op->queue);
     uint8_t key[TOPIC_SUB_KEY_MAX];
@@ -545,6 +589,9 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     rc = filter_check(&m->arena, op->filter, error);
     if (rc == HF_OK) {
         rc = filter_check_where(&m->arena, op->where, error);
+    }
+    if (rc == HF_OK && m->level >= LEVEL_FILTERS_KEPT && given->where.data != NULL) {
+        rc = filter_check_bare_words(&m->arena, op->where, error);
     }
     if (rc == HF_OK && m->level < 5 && where_lists_numbers(op->where)) {
         rc = refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "where",
@@ -587,6 +634,14 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
                       STEP(MOST_SUBSCRIPTIONS));
     }
     return HF_OK;
+}
+
+int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op,
+                          struct op_error *error)
+{
+    const struct op_topic_subscribe whole = with_kept_filters(m, op);
+
+    return check_subscription(m, &whole, op, error);
 }
 
 int check_topic_unsubscribe(struct machine *m, const struct op_topic_unsubscribe *op,
@@ -746,7 +801,8 @@ static struct queue *other_queue(struct machine *m, struct slice name, const str
 
 void apply_topic_subscribe(struct machine *m, const struct apply *a)
 {
-    const struct op_topic_subscribe *op = &a->request->topic_subscribe;
+    const struct op_topic_subscribe whole = with_kept_filters(m, &a->request->topic_subscribe);
+    const struct op_topic_subscribe *op = &whole;
     uint8_t encoded[SUB_VALUE_MAX];
     uint8_t key[TOPIC_SUB_KEY_MAX];
     struct slice labels = {0};
@@ -754,7 +810,7 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
     struct slice value;
     struct queue *q;
 
-    if (check_topic_subscribe(m, op, &a->reply->error) != HF_OK) {
+    if (check_subscription(m, op, &a->request->topic_subscribe, &a->reply->error) != HF_OK) {
         return;
     }
     q = queue_find(&m->queues, op->queue);

@@ -7,6 +7,7 @@
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/loss.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/rules/refuse.h"
@@ -97,8 +98,9 @@ static void add_claim(const struct machine *m, struct queue *history,
                       const struct queue *q)
 {
     struct queue_backfill *claims = &history->backfill;
-    const int64_t end_ms = seen_time_end_of(MACHINE_GAPS(m, gap_ends_claim), q->backfill.seen_ms,
-                                            history->config.value[QUEUE_retention]);
+    const int64_t end_ms =
+        seen_time_end_of(MACHINE_GAPS(m, gap_ends_claim), q->backfill.seen_ms,
+                         history->config.value[QUEUE_retention]);
 
     if (q->backfill.history == history->number &&
         (group_state_lacks_subscription(q) || group_state_has(q, GROUP_CLAIMS)) &&
@@ -250,14 +252,8 @@ void topic_history_describe(const struct machine *m, struct op_topic_info *info)
     }
 }
 
-int check_topic_history(struct machine *m, const struct op_topic_history *op,
-                        struct op_error *error)
-{
-    return holding_check(m, op->topic, QUEUE_ROUTED, error);
-}
-
-static void configure(struct machine *m, struct queue *history,
-                      const struct op_topic_history *op)
+static struct queue_config changed_config(const struct queue *history,
+                                          const struct op_topic_history *op)
 {
     struct queue_config config = history->config;
 
@@ -267,6 +263,27 @@ static void configure(struct machine *m, struct queue *history,
     if (op->absent_after.set) {
         config.value[QUEUE_delay] = op->absent_after.value;
     }
+    return config;
+}
+
+int check_topic_history(struct machine *m, const struct op_topic_history *op,
+                        struct op_error *error)
+{
+    const struct queue *history = topic_history_find(m, op->topic);
+
+    if (history == NULL || op->force || op->recalled.data != NULL) {
+        return holding_check(m, op->topic, QUEUE_ROUTED, error);
+    }
+    const struct queue_config config = changed_config(history, op);
+
+    return loss_check(m, history, &config, NULL, error);
+}
+
+static void configure(struct machine *m, struct queue *history,
+                      const struct op_topic_history *op)
+{
+    const struct queue_config config = changed_config(history, op);
+
     if (queue_config_differs(&history->config, &config) != QUEUE_ATTRIBUTES) {
         admin_configure(m, history, &config);
         history->backfill.due_ms = m->now_ms;

@@ -442,9 +442,9 @@ static void take_over(struct machine *m, const struct recur *old, struct recur *
 }
 
 /* `fields` is the rule as it is to be stored. */
-static void set_rule(struct machine *m, const struct apply *a, struct slice fields)
+static void set_rule(struct machine *m, const struct apply *a, const struct op_recur_set *op,
+                     struct slice fields)
 {
-    const struct op_recur_set *op = &a->request->recur_set;
     struct op_recur_set_reply *out = &a->reply->recur_set;
     struct op_error *error = &a->reply->error;
     struct recur old;
@@ -494,6 +494,26 @@ static void set_rule(struct machine *m, const struct apply *a, struct slice fiel
     m->chain = machine_mix(m->chain, r.number ^ (uint64_t)r.due_ms);
 }
 
+/* A calendar without a zone keeps that of the rule which it replaces. */
+static int keep_zone(struct machine *m, struct op_recur_set *op)
+{
+    const struct queue *q = queue_find(&m->queues, op->queue);
+    struct op_recur_set stored;
+    struct recur old;
+
+    if (q == NULL || op->cron.data == NULL || op->zone.data != NULL ||
+        !recur_load(m, q->number, op->key, &old)) {
+        return HF_OK;
+    }
+    const int rc = rule_load(m, old.number, &m->arena, &stored);
+
+    if (rc == HF_OK) {
+        op->zone = stored.zone;
+        op->zone_data = stored.zone_data;
+    }
+    return rc;
+}
+
 void apply_recur_set(struct machine *m, const struct apply *a)
 {
     struct op_recur_set op = a->request->recur_set;
@@ -501,13 +521,14 @@ void apply_recur_set(struct machine *m, const struct apply *a)
     int rc;
 
     if (m->level < LEVEL_FIRINGS_KEPT) {
-        set_rule(m, a, a->command->body);
+        set_rule(m, a, &op, a->command->body);
         return;
     }
     op.catch_up = op.catch_up != 0 ? op.catch_up : CATCH_UP_ONE;
-    rc = rule_encode(&op, &fields);
+    rc = keep_zone(m, &op);
+    rc = rc == HF_OK ? rule_encode(&op, &fields) : rc;
     if (rc == HF_OK) {
-        set_rule(m, a, slice_of(fields.data, fields.len));
+        set_rule(m, a, &op, slice_of(fields.data, fields.len));
     } else if (rc == HF_E_MEMORY_LOW) {
         store_fail(m->store, rc);
     } else {

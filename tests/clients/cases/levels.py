@@ -34,8 +34,9 @@ def samples_in(outer: Sample, record: Record | None) -> Iterator[Sample]:
 
     for member in record.own if record else ():
         if not member.log_only:
-            sample = within(outer._replace(path=(*outer.path, member)), member.name, member.level)
-            yield from [sample] * (member.level > 1)
+            level = outer.level if member.harmless_below else member.level
+            sample = within(outer._replace(path=(*outer.path, member)), member.name, level)
+            yield from [sample] * (member.level > 1 and level > 1)
             yield from samples_in(sample, member.record)
             for each in ATTRIBUTES if member.of_queue else ():
                 yield from [within(sample._replace(attribute=each.name), each.name, each.level)] * (each.level > 1)

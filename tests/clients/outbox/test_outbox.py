@@ -162,7 +162,7 @@ def test_bad_rows_are_set_aside_and_blocked_queues_hold_up_no_other(database, cl
     assert take(client, queue) == [b"first", b"last"]
 
     missing.create()
-    unique.set(dedup_mode="window")
+    unique.set(dedup_mode="window", force=True)
     full.set(max_messages=20)
     database.sql("UPDATE holdfast_outbox SET key = NULL, set_aside = false WHERE body = 'long key'")
     database.await_rows(4)

@@ -337,7 +337,8 @@ class History:
     def play_on_old_topic(self, age_seconds: int) -> list[list[str]]:
         self.is_old, self.client.mode = True, "orderly-from-first"
         if self.on_holdfast:
-            cli("topic", "keep-history", stored(self.topic), "--keep", f"{age_seconds}s", "--absent-after", "1s")
+            flags = "--keep", f"{age_seconds}s", "--absent-after", "1s", "--force"
+            cli("topic", "keep-history", stored(self.topic), *flags)
             until(
                 lambda: not api("topic-show", topic=stored(self.topic))["topics"][0].get("history_messages"),
                 "an expiry",

@@ -29,7 +29,8 @@ static struct slice filler(uint32_t len)
 static void set_budget(struct rig *r, uint64_t bytes, uint32_t queues)
 {
     MUST(r, POLICY_SET, policy_set, .pattern = T("a-*"), .attributes = NO_ATTRIBUTES,
-         .max_total_bytes = bytes, .queues_max = queues);
+         .max_total_bytes = bytes, .queues_max = queues, .has_max_total_bytes = true,
+         .has_queues_max = true);
 }
 
 /* The team has the queue a-q, and another team has b-q. */
@@ -207,7 +208,7 @@ static void a_full_budget_rejects_definitions_but_not_their_repeats(void **state
     assert_int_equal(rig_set(r, "a-q", "lease", 5000), HF_OK);
     restart(r);
     MUST(r, TOPIC_DELETE, topic_delete, .topic = T("a-t"), .force = true);
-    MUST(r, QUEUE_DELETE, queue_delete, .queue = T("a-q"));
+    MUST(r, QUEUE_DELETE, queue_delete, .queue = T("a-q"), .force = true);
     assert_int_equal(used(r), 0);
     rig_fire_due(r);
     assert_int_equal(r->machine->recurs, 0);

@@ -34,7 +34,7 @@ static void expect_refused(struct rig *r, struct slice pair, const char *name)
 {
     const struct op_error *error = ensure(r, pair);
 
-    assert_int_equal(error->status, HF_E_QUEUE_EXISTS);
+    assert_int_equal(error->status, HF_E_FORCE_REQUIRED);
     assert_true(slice_equal(error->element, slice_text(name)));
     assert_false(has(r, pair));
 }
@@ -95,15 +95,17 @@ static void it_lets_no_waiting_message_be_deleted(void **state)
     expect_set(r, rig_attribute(r, "retention", 3600000));
     expect_set(r, rig_attribute_text(r, "on_expire", "dead_letter"));
     rig_send(r, "q", "x");
-    expect_refused(r, rig_attribute(r, "retention", 60000), "retention");
-    expect_set(r, rig_attribute(r, "retention", 0));
-    expect_refused(r, rig_attribute(r, "retention", 60000), "retention");
+    rig_send(r, "q", "x");
     expect_refused(r, rig_attribute_text(r, "on_expire", "delete"), "on_expire");
-    expect_set(r, rig_attribute(r, "max_messages", 5));
+    expect_set(r, rig_attribute(r, "retention", 0));
+    expect_set(r, rig_attribute_text(r, "on_expire", "delete"));
+    expect_refused(r, rig_attribute(r, "retention", 60000), "retention");
+    expect_set(r, rig_attribute(r, "max_messages", 2));
     expect_refused(r, rig_attribute_text(r, "on_full", "delete_oldest"), "on_full");
     assert_int_equal(rig_set_text(r, "q", "on_full", "delete_oldest"), HF_OK);
-    expect_refused(r, rig_attribute(r, "max_messages", 4), "max_messages");
+    expect_refused(r, rig_attribute(r, "max_messages", 1), "max_messages");
     expect_refused(r, rig_attribute(r, "max_bytes", 1), "max_bytes");
+    expect_set(r, rig_attribute(r, "delete_unused_after", 2000));
     expect_refused(r, rig_attribute_text(r, "delete_unused", "with_messages"),
                    "delete_unused");
     assert_int_equal(rig_set_text(r, "q", "delete_unused", "with_messages"), HF_OK);
@@ -118,14 +120,15 @@ static void it_lets_no_finished_job_be_deleted(void **state)
     expect_set(r, rig_attribute(r, "keep_finished", 7200000));
     expect_set(r, rig_attribute(r, "keep_finished", 3600000));
     expect_set(r, rig_attribute(r, "retain_acked", 3600000));
-    rig_send(r, "q", "x");
+    rig_send(r, "q", "xx");
     assert_int_equal(
         rig_settle(r, "q", SETTLE_ACK, take_next(r, "q"), -1)->error.status, HF_OK);
-    expect_refused(r, rig_attribute(r, "keep_finished", 0), "keep_finished");
     expect_refused(r, rig_attribute(r, "retain_acked", 1), "retain_acked");
     expect_refused(r, rig_attribute(r, "retain_acked_bytes", 1), "retain_acked_bytes");
     expect_refused(r, rig_attribute_text(r, "retain_acked_low_disk", "delete"),
                    "retain_acked_low_disk");
+    assert_int_equal(rig_set(r, "q", "retain_acked", 0), HF_OK);
+    expect_refused(r, rig_attribute(r, "keep_finished", 0), "keep_finished");
     expect_set(r, rig_attribute(r, "keep_finished", 7200000));
 }
 

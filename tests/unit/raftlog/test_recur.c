@@ -588,6 +588,7 @@ static void rules_go_with_their_queue(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)set_every(r, 5000, CATCH_UP_ALL);
     delete.queue_delete.queue = slice_text("q");
+    delete.queue_delete.force = true;
     assert_int_equal(rig_apply(r, &delete)->error.status, HF_OK);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(list(r, "", 10)->count, 0);

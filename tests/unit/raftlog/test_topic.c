@@ -781,7 +781,9 @@ static void expressions_choose_among_queues(void **state)
     assert_int_equal(publish_amount(r, "paid", -1), 0);
     assert_int_equal(rig_stats(r, "rest")->ready, 1);
     assert_int_equal(r->machine->wheres.compiled, 3);
-    ask(r, OP_TOPIC_SUBSCRIBE, "t", "large", NULL); /* replaces the expression */
+    ask(r, OP_TOPIC_SUBSCRIBE, "t", "large", NULL); /* keeps the expression */
+    assert_int_equal(publish_amount(r, "paid", -1), 0);
+    subscribe_where(r, "large", "", "*", false);
     assert_int_equal(publish_amount(r, "paid", -1), 1);
 }
 

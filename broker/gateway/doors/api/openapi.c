@@ -19,7 +19,7 @@ static const char introduction[] =
     "The HTTP API of the Holdfast message broker. `/v1/queues/{queue}/...` handles one "
     "message at a time. Every other path is an operation that takes a JSON object.\n\n"
     "In requests, a duration is a string such as `30s`, or in JSON also a number of "
-    "milliseconds. "
+    "milliseconds, unless the setting deletes data. "
     "A time is Unix milliseconds or an RFC 3339 string. A field that is null counts as "
     "absent. Length limits count UTF-8 bytes.\n\n"
     "In responses, durations and times are milliseconds. Counts are present even if "

@@ -153,7 +153,7 @@ static json_t *of_number_argument(json_t *schemas, const struct record *record,
         return api_schema_of_time(schemas);
     }
     if (field_is_duration(f)) {
-        return api_schema_of_duration(schemas, f->low, f->high);
+        return api_schema_of_duration(schemas, field_name(f->number), f->low, f->high);
     }
     if (f->words == NULL) {
         return api_schema_of_integer(f->low,

@@ -49,7 +49,8 @@ void api_camel_case(const char *name, const char *more, char out[SCHEMA_NAME_BYT
 json_t *api_schema_of_integer(int64_t low, int64_t high);
 json_t *api_schema_of_names(const char *names);
 /* In requests: milliseconds, or a string. */
-json_t *api_schema_of_duration(json_t *schemas, int64_t low, int64_t high);
+json_t *api_schema_of_duration(json_t *schemas, const char *name, int64_t low,
+                               int64_t high);
 json_t *api_schema_of_time(json_t *schemas);
 /* In a query: only the string. */
 json_t *api_schema_of_query_duration(int64_t low, int64_t high);

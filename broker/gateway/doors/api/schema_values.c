@@ -2,6 +2,7 @@
  * the maps of settings, labels and attributes. */
 #include "broker/gateway/doors/api/schema.h"
 
+#include "broker/base/units.h"
 #include "broker/json/json_fields.h"
 #include "broker/json/numbers.h"
 #include "proto/pack.h"
@@ -171,8 +172,15 @@ static json_t *named_string(json_t *schemas, const char *name, const char *patte
                                       doc));
 }
 
-json_t *api_schema_of_duration(json_t *schemas, int64_t low, int64_t high)
+json_t *api_schema_of_duration(json_t *schemas, const char *name, int64_t low,
+                               int64_t high)
 {
+    if (unit_is_required(name)) {
+        json_t *text = api_schema_of_query_duration(low, high);
+
+        return low > 0 ? text
+                       : json_pack("{s:[o, o]}", "anyOf", of_milliseconds(0, 0), text);
+    }
     return json_pack(
         "{s:[o, o]}", "anyOf", of_milliseconds(low, high),
         named_string(schemas, "Duration", DURATION,
@@ -264,7 +272,7 @@ static json_t *of_setting(json_t *schemas, const struct setting *s, bool request
     if (!request) {
         return json_pack("{s:s, s:s}", "type", "integer", "format", "int64");
     }
-    return s->type == MS ? api_schema_of_duration(schemas, s->low, s->high)
+    return s->type == MS ? api_schema_of_duration(schemas, s->name, s->low, s->high)
                          : of_amount(schemas, s);
 }
 

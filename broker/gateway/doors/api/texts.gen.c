@@ -90,6 +90,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Queues",
         "Change the attributes of a queue",
         "The change takes effect at once. Attributes that are not given keep their values.\n"
+        "Without `force`, a change that would delete stored data fails with ForceRequired.\n"
         "\n"
         "Permission: `manage` on `queue`; also `send` on the dead-letter queue.\n",
     },
@@ -108,8 +109,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_QUEUE_DELETE] = {
         "Queues",
         "Delete a queue",
-        "Without `force`, it fails with QueueNotEmpty if the queue has messages, and with InUse if it is\n"
-        "another queue's dead-letter queue. The name can be reused at once; the old receipts are not valid in the new queue.\n"
+        "Without `force`, it fails with QueueNotEmpty if the queue has messages or recurring rules, and with\n"
+        "InUse if it is another queue's dead-letter queue. The name can be reused at once; the old receipts are not valid in the\n"
+        "new queue.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
     },
@@ -471,8 +473,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_TOPIC_DELETE] = {
         "Topics",
         "Delete a topic",
-        "Without `force`, it fails with InUse while the topic has subscriptions or holds timers or\n"
-        "prepared messages. Messages that were already routed stay in their queues.\n"
+        "Without `force`, it fails with InUse while the topic has subscriptions, or holds timers,\n"
+        "prepared messages or messages in its history. Messages that were already routed stay in their queues.\n"
         "\n"
         "Permission: `manage` on `topic`.\n",
     },
@@ -492,7 +494,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Topics",
         "Subscribe a queue to a topic",
         "The queue gets a copy of each later message that matches both `filter` and `where`.\n"
-        "Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter.\n"
+        "Subscribing again replaces those that it names, and `*` removes one. A topic has at most 1024 subscriptions, of which\n"
+        "256 can have a filter.\n"
         "\n"
         "Permission: `manage` on `topic`; also `manage` on `queue`, and `receive` on `copy_from`.\n",
     },
@@ -585,7 +588,11 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Policies",
         "Create, replace or remove a [policy](semantics.md#policies)",
         "A policy is identified by `pattern` and `override`.\n"
-        "Empty `attributes` without `limit` and `max_total_bytes` remove it. One request visits at most 256 existing queues.\n"
+        "A limit or priority that is absent stays as it is. The policy is removed if it is left without attributes and limits,\n"
+        "and by a request that has empty `attributes` and names neither a limit nor a priority.\n"
+        "\n"
+        "One request visits at most 256 existing queues. Without `force`, it fails with ForceRequired and changes nothing if it\n"
+        "would delete stored data.\n"
         "\n"
         "Permission: `cluster`; also `send` on the queue in `dead_letter`.\n",
     },

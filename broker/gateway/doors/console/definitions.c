@@ -81,6 +81,7 @@ static void export(void *ctx, struct worker *w)
 static void make_changes(struct job *job, struct definitions *d)
 {
     json_t *created = definitions_keep(d, json_object());
+    json_int_t changed = 0; /* Only queues, by a new policy. */
 
     for (size_t i = 0; i < d->change_count; i++) {
         const struct change *change = &d->changes[i];
@@ -98,8 +99,10 @@ static void make_changes(struct job *job, struct definitions *d)
         }
         json_object_set_new(created, o->kind->section,
                             json_integer(count + (change->before == NULL)));
+        changed += change->before != NULL;
     }
-    job->answer = json_pack("{s:O, s:O}", "created", created, "warnings", d->warnings);
+    job->answer = json_pack("{s:O, s:I, s:O}", "created", created, "changed", changed,
+                            "warnings", d->warnings);
 }
 
 /* The login is checked first, because a large file takes much memory to parse. */
@@ -114,7 +117,6 @@ static void import(void *ctx, struct worker *w)
     }
     definitions_init(&d, ask, w);
     d.keep_existing = true;
-    d.force = true; /* the dialog has no such option, and nothing is pruned */
     if (remote_learn_caller(&d) && definitions_prepare(&d, in)) {
         make_changes(job, &d);
     } else {

@@ -146,7 +146,9 @@ void mns_queue_change(struct mns_call *c)
 {
     struct op_request request = {
         .op = OP_QUEUE_SET,
-        .queue_set = {.queue = c->name, .attributes = read_settings(c, false)}};
+        /* In MNS, a shorter retention deletes messages without asking. */
+        .queue_set = {
+            .queue = c->name, .attributes = read_settings(c, false), .force = true}};
 
     if (request.queue_set.attributes.data != NULL) {
         call_send(&c->call, &request, mns_answer_empty);

@@ -238,6 +238,9 @@ static void subscribe(struct mns_call *c)
                                                      .filter = s->filter,
                                                      .labels = s->labels}};
 
+    if (s->filter.data == NULL) { /* Otherwise an earlier filter would stay. */
+        request.topic_subscribe.filter = slice_text("*");
+    }
     if (s->done == subscribed) { /* A change keeps its name. */
         request.topic_subscribe.unique_label = slice_text(NOTICE_NAME);
     }

@@ -80,6 +80,8 @@ static void change_queue(struct sqs_call *c, enum op_code op, struct pairs *attr
     } else {
         change->queue_set = (struct op_queue_set){
             .queue = c->queue,
+            .force =
+                true, /* In SQS, a shorter retention deletes messages without asking. */
             .attributes = attribute_map.len > 0 ? attribute_map : PAIRS_NONE,
             .labels = label_map};
     }

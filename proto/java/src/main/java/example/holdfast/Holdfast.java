@@ -203,9 +203,14 @@ public final class Holdfast implements AutoCloseable {
             });
         }
 
-        /** Changes attributes of the queue. */
+        /** Changes attributes of the queue. Throws ForceRequired if that would delete stored data. */
         public void set(QueueOptions options) {
             ops.queueSet(new Wire.QueueSetRequest().queue(name).attributes(options.values));
+        }
+
+        /** Changes attributes of the queue, even if that deletes stored data. */
+        public void forceSet(QueueOptions options) {
+            ops.queueSet(new Wire.QueueSetRequest().queue(name).attributes(options.values).force(true));
         }
 
         /** Returns the queue's counters. */

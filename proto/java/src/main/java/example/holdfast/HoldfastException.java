@@ -78,6 +78,7 @@ public class HoldfastException extends RuntimeException {
             case PUSH_TARGET_CHANGED -> new PushTargetChanged(detail);
             case FROZEN -> new Frozen(detail);
             case ALREADY_DECIDED -> new AlreadyDecided(detail);
+            case FORCE_REQUIRED -> new ForceRequired(detail);
             case BUNDLE_ENDED -> new BundleEnded(detail);
             default -> new HoldfastException(status, detail);
         };
@@ -315,6 +316,12 @@ public class HoldfastException extends RuntimeException {
     public static final class AlreadyDecided extends HoldfastException {
         private static final long serialVersionUID = 1;
         AlreadyDecided(Wire.ErrorDetail detail) { super(Wire.Status.ALREADY_DECIDED, detail); }
+    }
+
+    /** The change would delete stored data. */
+    public static final class ForceRequired extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        ForceRequired(Wire.ErrorDetail detail) { super(Wire.Status.FORCE_REQUIRED, detail); }
     }
 
     /** The bundle has finished, or was cancelled or abandoned. */

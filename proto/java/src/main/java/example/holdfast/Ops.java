@@ -48,7 +48,7 @@ public final class Ops {
 
     /**
      * Change the attributes of a queue. The change takes effect at once. Attributes that are not given keep
-     * their values.
+     * their values. Without force, a change that would delete stored data fails with ForceRequired.
      */
     public void queueSet(Wire.QueueSetRequest request) {
         caller.call(request);
@@ -65,9 +65,9 @@ public final class Ops {
     }
 
     /**
-     * Delete a queue. Without force, it fails with QueueNotEmpty if the queue has messages, and with InUse if
-     * it is another queue's dead-letter queue. The name can be reused at once; the old receipts are not valid
-     * in the new queue.
+     * Delete a queue. Without force, it fails with QueueNotEmpty if the queue has messages or recurring rules,
+     * and with InUse if it is another queue's dead-letter queue. The name can be reused at once; the old
+     * receipts are not valid in the new queue.
      */
     public Wire.CountReply queueDelete(Wire.QueueDeleteRequest request) {
         return caller.call(request);
@@ -349,8 +349,8 @@ public final class Ops {
     }
 
     /**
-     * Delete a topic. Without force, it fails with InUse while the topic has subscriptions or holds timers or
-     * prepared messages. Messages that were already routed stay in their queues.
+     * Delete a topic. Without force, it fails with InUse while the topic has subscriptions, or holds timers,
+     * prepared messages or messages in its history. Messages that were already routed stay in their queues.
      */
     public void topicDelete(Wire.TopicDeleteRequest request) {
         caller.call(request);
@@ -368,8 +368,8 @@ public final class Ops {
 
     /**
      * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both filter and
-     * where. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a
-     * filter.
+     * where. Subscribing again replaces those that it names, and * removes one. A topic has at most 1024
+     * subscriptions, of which 256 can have a filter.
      */
     public Wire.ExistedReply topicSubscribe(Wire.TopicSubscribeRequest request) {
         return caller.call(request);
@@ -434,8 +434,9 @@ public final class Ops {
     }
 
     /**
-     * Create, replace or remove a policy. A policy is identified by pattern and override. Empty attributes
-     * without limit and max_total_bytes remove it. One request visits at most 256 existing queues.
+     * Create, replace or remove a policy. A policy is identified by pattern and override. A limit or priority
+     * that is absent stays as it is. The policy is removed if it is left without attributes and limits, and by
+     * a request that has empty attributes and names neither a limit nor a priority.
      */
     public Wire.PolicySetReply policySet(Wire.PolicySetRequest request) {
         return caller.call(request);

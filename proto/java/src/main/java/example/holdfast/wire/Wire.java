@@ -178,6 +178,8 @@ public final class Wire {
         FROZEN(38, "Frozen"),
         /** The prepared message was decided the other way. */
         ALREADY_DECIDED(39, "AlreadyDecided"),
+        /** The change would delete stored data. */
+        FORCE_REQUIRED(40, "ForceRequired"),
         /** The bundle has finished, or was cancelled or abandoned. */
         BUNDLE_ENDED(48, "BundleEnded"),
         /** A value that this release does not know. */
@@ -233,6 +235,7 @@ public final class Wire {
                 case 37 -> PUSH_TARGET_CHANGED;
                 case 38 -> FROZEN;
                 case 39 -> ALREADY_DECIDED;
+                case 40 -> FORCE_REQUIRED;
                 case 48 -> BUNDLE_ENDED;
                 default -> UNRECOGNIZED;
             };
@@ -1688,11 +1691,15 @@ public final class Wire {
         Boolean update;
         /**
          * With ensure: if the queue exists, set the given attributes, except those that a policy overrides.
-         * Without it, they are only for a new queue. A change that could delete what the queue holds fails with
-         * QueueExists.
+         * Without it, they are only for a new queue.
          */
         public boolean update() { return update == null ? false : update; }
         public QueueCreateRequest update(boolean value) { update = value; return this; }
+
+        Boolean force;
+        /** With ensure: make the change even if it deletes stored data. */
+        public boolean force() { return force == null ? false : force; }
+        public QueueCreateRequest force(boolean value) { force = value; return this; }
 
         @Override public int operation() { return 10; }
         @Override public QueueCreateReply newReply() { return new QueueCreateReply(); }
@@ -1702,7 +1709,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, labels, ensure, reserve, fromFirst, update});
+            out.begin(new Object[] {queue, attributes, labels, ensure, reserve, fromFirst, update, force});
             out.text(1, queue);
             out.values(4, attributes);
             out.values(230, labels);
@@ -1710,6 +1717,7 @@ public final class Wire {
             out.bool(674, reserve);
             out.bool(952, fromFirst);
             out.bool(567, update);
+            out.bool(34, force);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1721,6 +1729,7 @@ public final class Wire {
                 case 674 -> reserve = in.bool();
                 case 952 -> fromFirst = in.bool();
                 case 567 -> update = in.bool();
+                case 34 -> force = in.bool();
                 default -> in.skip();
             }
         }
@@ -1748,6 +1757,16 @@ public final class Wire {
         public Map<String, Object> ifLabels() { return ifLabels == null ? Map.of() : ifLabels; }
         public QueueSetRequest ifLabels(Map<String, Object> value) { ifLabels = value; return this; }
 
+        Boolean force;
+        /** Make the change even if it deletes stored data. */
+        public boolean force() { return force == null ? false : force; }
+        public QueueSetRequest force(boolean value) { force = value; return this; }
+
+        Boolean dryRun;
+        /** Only check the request, and change nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public QueueSetRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 11; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1756,11 +1775,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, labels, ifLabels});
+            out.begin(new Object[] {queue, attributes, labels, ifLabels, force, dryRun});
             out.text(1, queue);
             out.values(4, attributes);
             out.values(230, labels);
             out.values(251, ifLabels);
+            out.bool(34, force);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1769,6 +1790,8 @@ public final class Wire {
                 case 4 -> attributes = in.values();
                 case 230 -> labels = in.values();
                 case 251 -> ifLabels = in.values();
+                case 34 -> force = in.bool();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -1857,7 +1880,7 @@ public final class Wire {
         public QueueDeleteRequest queue(String value) { queue = value; return this; }
 
         Boolean force;
-        /** Delete it even if it has messages or is a dead-letter queue. */
+        /** Delete it even if it has messages or rules, or is a dead-letter queue. */
         public boolean force() { return force == null ? false : force; }
         public QueueDeleteRequest force(boolean value) { force = value; return this; }
 
@@ -3757,6 +3780,16 @@ public final class Wire {
         public Duration absentAfter() { return absentAfter; }
         public TopicHistoryRequest absentAfter(Duration value) { absentAfter = value; return this; }
 
+        Boolean force;
+        /** Make the change even if it deletes stored data. */
+        public boolean force() { return force == null ? false : force; }
+        public TopicHistoryRequest force(boolean value) { force = value; return this; }
+
+        Boolean dryRun;
+        /** Only check the request, and change nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public TopicHistoryRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 39; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3765,10 +3798,12 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, keep, absentAfter});
+            out.begin(new Object[] {topic, keep, absentAfter, force, dryRun});
             out.text(45, topic);
             out.duration(950, keep);
             out.duration(951, absentAfter);
+            out.bool(34, force);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3776,6 +3811,8 @@ public final class Wire {
                 case 45 -> topic = in.text();
                 case 950 -> keep = in.duration();
                 case 951 -> absentAfter = in.duration();
+                case 34 -> force = in.bool();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -4191,7 +4228,7 @@ public final class Wire {
         public TopicSubscribeRequest queue(String value) { queue = value; return this; }
 
         String filter;
-        /** Tag filter; absent = every message. */
+        /** Tag filter; * = every message, as at first. */
         public String filter() { return filter == null ? "" : filter; }
         public TopicSubscribeRequest filter(String value) { filter = value; return this; }
 
@@ -4206,7 +4243,7 @@ public final class Wire {
         public TopicSubscribeRequest labels(Map<String, Object> value) { labels = value; return this; }
 
         String where;
-        /** A filter expression over attributes, such as region = 'eu' AND amount &gt; 100; absent = none. */
+        /** A filter expression over attributes, such as region = 'eu' AND amount &gt; 100; * = none, as at first. */
         public String where() { return where == null ? "" : where; }
         public TopicSubscribeRequest where(String value) { where = value; return this; }
 
@@ -4547,7 +4584,7 @@ public final class Wire {
         public RecurSetRequest cron(String value) { cron = value; return this; }
 
         String zone;
-        /** With cron: a time zone such as Europe/Berlin; absent = UTC. */
+        /** With cron: a time zone such as Europe/Berlin; absent = that of the rule which it replaces, or else UTC. */
         public String zone() { return zone == null ? "" : zone; }
         public RecurSetRequest zone(String value) { zone = value; return this; }
 
@@ -4741,6 +4778,16 @@ public final class Wire {
         public long maxTotalBytes() { return maxTotalBytes == null ? 0 : maxTotalBytes; }
         public PolicySetRequest maxTotalBytes(long value) { maxTotalBytes = value; return this; }
 
+        Boolean force;
+        /** Make the change even if it deletes stored data. */
+        public boolean force() { return force == null ? false : force; }
+        public PolicySetRequest force(boolean value) { force = value; return this; }
+
+        Boolean dryRun;
+        /** Only check the request, and change nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public PolicySetRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 63; }
         @Override public PolicySetReply newReply() { return new PolicySetReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4749,8 +4796,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {pattern, attributes, limit, priority, override, existing, after,
-                maxTotalBytes});
+            out.begin(new Object[] {pattern, attributes, limit, priority, override, existing, after, maxTotalBytes,
+                force, dryRun});
             out.text(234, pattern);
             out.values(4, attributes);
             out.unsigned(31, limit);
@@ -4759,6 +4806,8 @@ public final class Wire {
             out.bool(236, existing);
             out.text(33, after);
             out.unsigned(253, maxTotalBytes);
+            out.bool(34, force);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4771,6 +4820,8 @@ public final class Wire {
                 case 236 -> existing = in.bool();
                 case 33 -> after = in.text();
                 case 253 -> maxTotalBytes = in.unsigned();
+                case 34 -> force = in.bool();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -6153,6 +6204,16 @@ public final class Wire {
         public Duration dedupWindow() { return dedupWindow; }
         public TopicSetRequest dedupWindow(Duration value) { dedupWindow = value; return this; }
 
+        Boolean force;
+        /** Make the change even if it deletes stored data. */
+        public boolean force() { return force == null ? false : force; }
+        public TopicSetRequest force(boolean value) { force = value; return this; }
+
+        Boolean dryRun;
+        /** Only check the request, and change nothing. */
+        public boolean dryRun() { return dryRun == null ? false : dryRun; }
+        public TopicSetRequest dryRun(boolean value) { dryRun = value; return this; }
+
         @Override public int operation() { return 92; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -6161,7 +6222,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, checkAfter, checkInterval, checkMax, maxHeld, access, dedupWindow});
+            out.begin(new Object[] {topic, checkAfter, checkInterval, checkMax, maxHeld, access, dedupWindow, force,
+                dryRun});
             out.text(45, topic);
             out.duration(451, checkAfter);
             out.duration(452, checkInterval);
@@ -6169,6 +6231,8 @@ public final class Wire {
             out.signed(454, maxHeld);
             out.unsigned(559, access);
             out.duration(457, dedupWindow);
+            out.bool(34, force);
+            out.bool(147, dryRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6180,6 +6244,8 @@ public final class Wire {
                 case 454 -> maxHeld = in.signed();
                 case 559 -> access = in.unsigned();
                 case 457 -> dedupWindow = in.duration();
+                case 34 -> force = in.bool();
+                case 147 -> dryRun = in.bool();
                 default -> in.skip();
             }
         }
@@ -8714,12 +8780,17 @@ public final class Wire {
         public boolean mayRest() { return mayRest == null ? false : mayRest; }
         public QueueInfo mayRest(boolean value) { mayRest = value; return this; }
 
+        String formerDeadLetter;
+        /** A queue that holds dead letters of this one, but is no longer its dead_letter. */
+        public String formerDeadLetter() { return formerDeadLetter == null ? "" : formerDeadLetter; }
+        public QueueInfo formerDeadLetter(String value) { formerDeadLetter = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
-                frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest});
+                frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest, formerDeadLetter});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -8761,6 +8832,7 @@ public final class Wire {
             out.unsigned(907, stuckBundles);
             out.unsigned(954, lag);
             out.bool(955, mayRest);
+            out.text(530, formerDeadLetter);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8806,6 +8878,7 @@ public final class Wire {
                 case 907 -> stuckBundles = in.unsigned();
                 case 954 -> lag = in.unsigned();
                 case 955 -> mayRest = in.bool();
+                case 530 -> formerDeadLetter = in.text();
                 default -> in.skip();
             }
         }
