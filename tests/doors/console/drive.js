@@ -11,6 +11,7 @@ const FILES = [
   "jobs",
   "bundles",
   "kept",
+  "losses",
   "first",
   ...(LONG || process.env.WALKS
     ? ["queues", "messages", "failed", "tasks", "push", "topics", "users", "viewer", "people", "figures", "nodes"]

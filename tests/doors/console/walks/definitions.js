@@ -45,7 +45,11 @@ exports.an_import_names_the_line_of_a_mistake_and_creates_nothing = async (reade
   await imports(reader, EXAMPLE.replace("30 8", "61 8"), "Line 13: rule shop/mail digest: ", "dialog");
   assert.equal(await tool("export"), before);
 
-  await imports(reader, EXAMPLE, "and 1 user, with 1 recurring rule");
+  await imports(
+    reader,
+    EXAMPLE,
+    "Created 1 policy, 2 queues, 1 topic, 1 subscription, 1 recurring rule, 1 user and 1 grant.",
+  );
   await removeExample();
 };
 
@@ -56,10 +60,10 @@ exports.the_console_and_the_cli_read_each_others_files = async (reader) => {
   for (const content of [exported, `\ufeff${EXAMPLE.replaceAll("\n", "\r\n")}`]) {
     await removeExample();
     await reader.press("Import");
-    await imports(reader, content, "Created 2 queues, 1 topic and 1 user");
+    await imports(reader, content, "2 queues, 1 topic, 1 subscription, 1 recurring rule, 1 user");
     assert.equal(await tool("export"), exported);
   }
-  await reader.does("Export", { prefix: "shop/" }, "2 queues, 1 topic and 1 user");
+  await reader.does("Export", { prefix: "shop/" }, "1 policy, 2 queues, 1 topic, 1 recurring rule and 1 user");
   const file = await reader.downloaded("holdfast-definitions.json");
   assert.equal(await tool("apply", file, "--prune"), "No changes.");
   fs.rmSync(file);
@@ -94,7 +98,7 @@ exports.filters_push_targets_and_topic_settings_survive_both_exports = async (re
   for (const content of [exported, fs.readFileSync(download)]) {
     await removeExample();
     await reader.press("Import");
-    await imports(reader, content, "Created 2 queues");
+    await imports(reader, content, "2 queues");
     assert.equal(await tool("export"), exported);
   }
   fs.rmSync(download);

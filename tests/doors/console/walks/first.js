@@ -38,7 +38,10 @@ exports.one_customer_is_found_and_cleared = async (reader) => {
   await reader.sees("job of the large one");
   await reader.sees("job of the small one", "main", false);
   await reader.inspect();
-  await reader.does("Purge the group", { confirmed: queue }, "Deleted 3 messages");
+  await reader.press("Purge the group");
+  await reader.sees("the group's 3 messages", "dialog");
+  await reader.answer({ confirmed: queue }, "does not match", "dialog");
+  await reader.answer({ confirmed: MARKUP }, "Deleted 3 messages");
   assert.equal((await stats(queue)).ready, 2);
 };
 

@@ -74,9 +74,7 @@ exports.settings_and_labels_are_changed = async (reader) => {
   await reader.does(["Change", "lease"], { value: "9000" }, "a unit", "dialog");
   await reader.answer({ value: "90s" }, "Changed");
   await reader.does(["Change", "strict_receipts"], { value: "true" }, "Changed");
-  await reader.press("Change", "retention");
-  await reader.sees("up to 7 messages", "dialog");
-  await reader.answer({ value: "2h", confirmed: queue }, "Changed");
+  await reader.does(["Change", "retention"], { value: "2h" }, "Changed");
   await reader.sees("Retention will delete");
   await reader.does("Add a label", { label: MARKUP, text: MARKUP }, "is set");
   const { attributes, labels } = await stats(queue);
@@ -119,7 +117,7 @@ exports.an_overriding_policy_holds_for_existing_queues = async (reader) => {
   await reader.does(
     "Add a policy",
     { pattern, settings: "max_messages=2\non_full=delete_oldest\ndelete_unused_after=1d", override: true },
-    "delete its oldest",
+    "on_full=delete_oldest",
     "dialog",
   );
   await reader.answer({ confirmed: pattern }, "Changed 1,800 queues");
@@ -170,7 +168,7 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   ];
   const before = await state();
   await reader.open("cluster");
-  await reader.does("Export", { prefix: "shop/" }, "2 queues, 1 topic and 1 user");
+  await reader.does("Export", { prefix: "shop/" }, "1 policy, 2 queues, 1 topic and 1 user");
   const file = await reader.downloaded("holdfast-definitions.json");
   await call("topic-delete", { topic: "shop/t", force: true });
   await call("queue-delete", { queue: "shop/a" });
@@ -178,8 +176,8 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   await call("user-remove", { user: "shop" });
   await call("policy-set", { pattern: "shop/*", attributes: {} });
   for (const [path, ...said] of [
-    [file, "Created 2 queues, 1 topic and 1 user"],
-    [file, "Created 0 queues, 0 topics and 0 users"],
+    [file, "Created 1 policy, 2 queues, 1 topic, 1 subscription, 1 user and 1 grant"],
+    [file, "Created nothing"],
     [`${WORK}/root`, "the file must be JSON", "dialog"],
   ]) {
     await reader.press("Import");

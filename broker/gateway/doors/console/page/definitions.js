@@ -2,14 +2,28 @@
 import { may, request } from "./call.js";
 import { ask } from "./dialog.js";
 import { download } from "./dom.js";
-import { some } from "./format.js";
+import { count, some } from "./format.js";
 
 const WAIT_MS = 30 * 60000; // a file may have many thousands of objects
 const WARNINGS_SHOWN = 3;
 
-function summary({ queues = 0, topics = 0, users = 0, recurring = 0 }) {
-  const rules = recurring > 0 ? `, with ${some(recurring, "recurring rule")}` : "";
-  return `${some(queues, "queue")}, ${some(topics, "topic")} and ${some(users, "user")}${rules}`;
+/** The sections of a file, with their nouns for one object and for several. */
+const NOUNS = {
+  policies: ["policy", "policies"],
+  queues: ["queue", "queues"],
+  topics: ["topic", "topics"],
+  subscriptions: ["subscription", "subscriptions"],
+  recurring: ["recurring rule", "recurring rules"],
+  push: ["push target", "push targets"],
+  users: ["user", "users"],
+  grants: ["grant", "grants"],
+};
+
+function summary(counts) {
+  const parts = Object.entries(NOUNS)
+    .filter(([section]) => counts[section] > 0)
+    .map(([section, [one, many]]) => `${count(counts[section])} ${counts[section] === 1 ? one : many}`);
+  return new Intl.ListFormat("en-GB").format(parts) || "nothing";
 }
 
 export function exportDefinitions() {
@@ -33,13 +47,14 @@ export function exportDefinitions() {
 export function importDefinitions() {
   ask({
     title: "Import definitions",
-    text: "Creates the queues, policies, topics, recurring rules, push targets and users of a file. Existing ones are not changed, unless the file has a policy that overrides their settings. To update them too, use holdfast apply.",
+    text: "Creates the queues, policies, topics, recurring rules, push targets and users of a file. Existing ones are not changed, unless the file has a policy that overrides their settings. An import never deletes stored data. To update existing ones too, use holdfast apply.",
     fields: [{ name: "file", label: "File", type: "file", required: true }],
     action: "Import",
     act: async ({ file }) => {
-      const { created, warnings } = await request("POST", "/console/import", file, WAIT_MS);
+      const { created, changed, warnings } = await request("POST", "/console/import", file, WAIT_MS);
       const shown = warnings.slice(0, WARNINGS_SHOWN).map((warning) => ` Warning: ${warning}.`);
-      return `Created ${summary(created)}.${shown.join("")}`;
+      const byPolicy = changed ? ` A new policy changed ${some(changed, "queue")}.` : "";
+      return `Created ${summary(created)}.${byPolicy}${shown.join("")}`;
     },
   });
 }

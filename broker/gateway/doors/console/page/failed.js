@@ -134,7 +134,8 @@ export async function failed(queue, view) {
   }
   if (!queue.dead) {
     return empty(
-      "No dead letters. A message appears here when a consumer rejects it or it reaches max_failures or max_crashes.",
+      queue.former_dead_letter ? "No new dead letters." : "No dead letters.",
+      " A message appears here when a consumer rejects it or it reaches max_failures or max_crashes.",
       holder && [" The dead-letter queue is ", link("queue", holder), "."],
       queue.retrying && [" See also the messages that are ", retryingLink(queue, "waiting for a retry"), "."],
     );

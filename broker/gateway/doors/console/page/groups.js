@@ -22,11 +22,13 @@ async function largest(queue, group) {
   return { items, total: step.total, isPartial: Boolean(step.cursor) };
 }
 
-function purge(queue, group) {
+/** The counts are read again, because the page does not refresh them. */
+async function purge(queue, group) {
+  const [{ ready = 0, leased = 0, retrying = 0, parked = 0 } = {}] = (await largest(queue, group)).items;
   ask({
     title: `Purge the group ${group}?`,
-    text: `This permanently deletes the group's ready, leased, scheduled and parked messages in ${queue}. Other groups are not affected, and messages in a dead-letter queue are kept.`,
-    confirm: queue,
+    text: `This permanently deletes the group's ${some(ready + leased + retrying + parked, "message")} in ${queue}, and any delayed ones that it has. Other groups are not affected, and messages in a dead-letter queue are kept.`,
+    confirm: group,
     action: "Delete the messages",
     act: async () => `Deleted ${some(await inSteps("queue-purge-group", { queue, group }), "message")}.`,
   });

@@ -5,7 +5,7 @@ import { node } from "./dom.js";
 import { count, DURATIONS, exact, some, time } from "./format.js";
 import { changes, describe, excerpt, keyColumns, STATES } from "./message.js";
 import { badge, button, facts, PAGE_ROWS, pager, section, table } from "./parts.js";
-import { labelSection } from "./settings.js";
+import { labelSection, unlessItDeletes } from "./settings.js";
 
 const CHECKS = {
   scheduled: ["waiting"],
@@ -102,10 +102,11 @@ export function topicSettings(info) {
       title: `Settings of ${topic.name}`,
       fields: [...fields, { name: "access", label: WHO, choices: ACCESS, value: access }],
       action: "Change",
-      act: async (given) => {
-        await call("topic-set", { ...given, topic: topic.name });
-        return "The settings are changed.";
-      },
+      act: (given) =>
+        unlessItDeletes(topic.name, async (force) => {
+          await call("topic-set", { ...given, topic: topic.name, force });
+          return "The settings are changed.";
+        }),
     });
   return [
     section(

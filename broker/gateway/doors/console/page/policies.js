@@ -5,13 +5,13 @@ import { node } from "./dom.js";
 import { bytes, count, exact, SIZES, some } from "./format.js";
 import { isNearlyFull, policyKey, visiblePolicies } from "./full.js";
 import { badge, button, soft, table } from "./parts.js";
-import { losses, readSettings, settingLines, settingsTable } from "./settings.js";
+import { readSettings, settingLines, settingsTable, unlessItDeletes, withUnits } from "./settings.js";
 
 /** To the last step. Gives what became of the queues that exist. */
-async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, backlog_bytes, ...policy }) {
+async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, backlog_bytes, ...policy }, force) {
   let [changed, skipped, after] = [0, 0];
   do {
-    const step = await call("policy-set", { ...policy, after });
+    const step = await call("policy-set", { ...policy, attributes: withUnits(policy.attributes), after, force });
     changed += step.count ?? 0;
     skipped += step.skipped ?? 0;
     after = step.after;
@@ -55,20 +55,18 @@ function queueUse({ limit, max_total_bytes, total_queues }) {
 function apply(policy) {
   ask({
     title: `Change every queue that matches ${policy.pattern}?`,
-    text: [
-      `This sets ${settingLines(policy.attributes).join(", ")}, unless another policy takes precedence. `,
-      node("b", {}, losses(policy.attributes)),
-    ],
+    text: `This sets ${settingLines(policy.attributes).join(", ")}, unless another policy takes precedence.`,
     confirm: policy.pattern,
     action: "Change the queues",
-    act: () => setPolicy({ ...policy, existing: true }),
+    act: () => unlessItDeletes(policy.pattern, (force) => setPolicy({ ...policy, existing: true }, force)),
   });
 }
 
 function edit(old) {
+  const empty = old ? "Leave empty for none." : "If this is empty, an existing policy keeps its own.";
   ask({
     title: old ? `Edit the policy for ${old.pattern}` : "Add a policy",
-    text: "A policy applies to new queues. An overriding policy also applies to existing ones. It replaces any policy of the same kind and pattern.",
+    text: "A policy applies to new queues. An overriding policy also applies to existing ones. It replaces the settings of any policy of the same kind and pattern.",
     fields: [
       !old && {
         name: "pattern",
@@ -87,13 +85,13 @@ function edit(old) {
         name: "limit",
         label: "Maximum number of queues",
         type: "number",
-        hint: "Leave empty for no limit. With a budget, topics count too.",
+        hint: `${empty} With a budget, topics count too.`,
         value: old?.limit,
       },
       {
         name: "budget",
         label: "Budget",
-        hint: "The most that all matching queues and topics may store, such as 10GiB. Leave empty for none.",
+        hint: `The most that all matching queues and topics may store, such as 10GiB. ${empty}`,
         value: old?.max_total_bytes && exact(old.max_total_bytes, SIZES),
       },
       {
@@ -113,11 +111,15 @@ function edit(old) {
     act: async ({ settings, budget, ...given }) => {
       const attributes = await readSettings(settings);
       const policy = { ...old, ...given, attributes, max_total_bytes: readBudget(budget) };
+      for (const name of old ? ["limit", "max_total_bytes", "priority"] : []) {
+        policy[name] ??= 0; // The dialog showed the value, so an empty field removes it.
+      }
       const sets = Object.keys(policy.attributes).length > 0;
       if (!policy.limit && !policy.max_total_bytes && !sets) {
         throw new Error("Enter a setting or a limit.");
       }
-      return policy.override && sets ? apply(policy) : setPolicy(policy).then(() => "The policy is set.");
+      const set = (force) => setPolicy(policy, force).then(() => "The policy is set.");
+      return policy.override && sets ? apply(policy) : unlessItDeletes(policy.pattern, set);
     },
   });
 }

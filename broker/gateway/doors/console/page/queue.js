@@ -16,7 +16,7 @@ import { groups } from "./groups.js";
 import { historyOf, paceOf, plots, withRates } from "./history.js";
 import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
-import { button, card, cards, facts, notice, tabBar } from "./parts.js";
+import { button, card, cards, facts, link, notice, tabBar } from "./parts.js";
 import { push, pushTrouble, rateNotice, targetOf } from "./push.js";
 import { scheduledOf } from "./queues.js";
 import { redrives } from "./redrives.js";
@@ -148,6 +148,8 @@ function notices(one) {
       notice("warn", "Retention will delete the oldest unprocessed message at ", time(one.first_deletion), "."),
     holdsResults(one) && notice("", "This queue stores task results until they expire. It needs no consumer."),
     one.dead_held && notice("", `This is a dead-letter queue. It holds ${some(one.dead_held, "dead letter")}.`),
+    one.former_dead_letter &&
+      notice("warn", "Earlier dead letters of this queue are still in ", link("queue", one.former_dead_letter), "."),
   ];
 }
 

@@ -5,22 +5,7 @@ import { node } from "./dom.js";
 import { DURATIONS, exact, SIZES, sentence, some } from "./format.js";
 import { badge, button, section, table } from "./parts.js";
 
-/** Settings that delete: what they delete, and which messages of a queue are at stake. */
-const DELETING = {
-  retention: ["Messages older than this are deleted immediately", ["ready", "scheduled", "parked"]],
-  retain_acked: ["Acked messages older than this are deleted immediately", ["acked"]],
-  retain_acked_bytes: ["Acked messages beyond this size are deleted immediately", ["acked"]],
-  keep_finished: ["The status and results of older jobs are deleted immediately", ["finished"]],
-  on_full: ["With delete_oldest, sends to a full queue delete its oldest messages", ["ready"]],
-  delete_unused_after: [
-    "An unused queue is deleted, and with delete_unused=with_messages its messages too",
-    ["ready", "scheduled", "parked"],
-  ],
-  delete_unused: [
-    "The value with_messages deletes an unused queue together with its messages",
-    ["ready", "scheduled", "parked"],
-  ],
-};
+const LOSSES_SHOWN = 3;
 let known;
 
 /** [{name, type, choices, help, usual}], from the table that the gateway was built with. */
@@ -61,21 +46,41 @@ export const settingLines = (attributes) =>
     ([name, value]) => `${name}=${written(known.find((one) => one.name === name) ?? {}, value ?? "")}`,
   );
 
-/** What these settings can delete. */
-export const losses = (attributes) => Object.keys(attributes).map((name) => DELETING[name] && `${DELETING[name][0]}. `);
+/** The attributes of a response as those of a request, in which some durations need a unit. */
+export const withUnits = (attributes) =>
+  Object.fromEntries(
+    Object.entries(attributes).map(([name, value]) => {
+      const setting = known.find((one) => one.name === name);
+      return [name, setting?.type === "MS" && value ? written(setting, value) : value];
+    }),
+  );
 
-function warning(name, queues) {
-  const [effect, states = []] = DELETING[name] ?? [];
-  const total = queues.flatMap((queue) => states.map((state) => queue[state] ?? 0)).reduce((a, b) => a + b, 0);
-  return total > 0 ? `${effect}: up to ${some(total, "message")}. ` : "";
+/** What the cluster says that a change would delete, without its advice for programs. */
+const lossOf = ({ message }) => `${message.split(": ")[0]}. `;
+
+/** Run change(force). If the cluster says that it would delete data, ask for the name `confirm` and repeat it. */
+export async function unlessItDeletes(confirm, change) {
+  try {
+    return await change(undefined);
+  } catch (error) {
+    if (error.status !== "ForceRequired") {
+      throw error;
+    }
+    ask({
+      title: "Delete stored data?",
+      text: [node("b", {}, lossOf(error)), "You cannot undo this."],
+      confirm,
+      action: "Change and delete",
+      act: () => change(true),
+    });
+  }
 }
 
 function change(queue, setting) {
   const { name, help, choices, usual } = setting;
-  const loss = warning(name, [queue]);
   ask({
     title: `Change ${name} of ${queue.name}`,
-    text: [`${sentence(help)}. `, node("b", {}, loss)],
+    text: `${sentence(help)}.`,
     fields: [
       {
         name: "value",
@@ -85,37 +90,43 @@ function change(queue, setting) {
         hint: `Default: ${written(setting, usual) || "empty"}`,
       },
     ],
-    confirm: loss ? queue.name : undefined,
     action: "Change",
     act: ({ value }) =>
-      call("queue-set", { queue: queue.name, attributes: { [name]: typed(name, value) } }).then(
-        () => `Changed ${name}.`,
-      ),
+      unlessItDeletes(queue.name, async (force) => {
+        await call("queue-set", { queue: queue.name, attributes: { [name]: typed(name, value) }, force });
+        return `Changed ${name}.`;
+      }),
   });
 }
 
+/** For each queue that the change would make lose data, its name and what it would lose. */
+async function lossesOf(queues, attributes, progress) {
+  const lossIn = ({ name }) =>
+    call("queue-set", { queue: name, attributes, dry_run: true }).then(
+      () => [],
+      (error) => (error.status === "ForceRequired" ? [[name, lossOf(error)]] : []),
+    );
+  return new Map((await gradually(queues, lossIn, progress)).flat());
+}
+
 /** Ask, then change the queues with this prefix. */
-async function changeAll(prefix, attributes) {
+async function changeAll(prefix, attributes, previewed) {
   const queues = await everything("queue-list", { prefix }, "queue_infos", "name");
   if (queues.length === 0) {
     throw new Error(`No queue has the prefix ${prefix}.`);
   }
+  const losses = await lossesOf(queues, attributes, previewed);
+  const set = ({ name }) => call("queue-set", { queue: name, attributes, force: losses.has(name) });
   ask({
     title: `Change ${some(queues.length, "queue")}?`,
     text: [
       `This sets ${settingLines(attributes).join(", ")} on the queues from ${queues[0].name} to ${queues.at(-1).name}. `,
-      node(
-        "b",
-        {},
-        Object.keys(attributes).map((name) => warning(name, queues)),
-      ),
+      losses.size > 0 &&
+        node("b", {}, `${some(losses.size, "queue")} would lose data. `, [...losses.values()].slice(0, LOSSES_SHOWN)),
     ],
     confirm: prefix || "*",
     action: "Change the queues",
-    act: (_, progress) =>
-      gradually(queues, ({ name }) => call("queue-set", { queue: name, attributes }), progress).then(
-        () => `Changed ${some(queues.length, "queue")}.`,
-      ),
+    act: (_, progress) => gradually(queues, set, progress).then(() => `Changed ${some(queues.length, "queue")}.`),
   });
 }
 
@@ -134,7 +145,7 @@ export function changeMany() {
       },
     ],
     action: "Preview",
-    act: async ({ prefix, settings }) => changeAll(prefix, await readSettings(settings)),
+    act: async ({ prefix, settings }, progress) => changeAll(prefix, await readSettings(settings), progress),
   });
 }
 

@@ -31,7 +31,7 @@ function create() {
 function subscribe(known, old = {}) {
   ask({
     title: old.queue ? `Edit the subscription of ${old.queue} to ${old.topic}` : "Subscribe a queue to a topic",
-    text: "The queue gets a copy of each matching message from now on. If it is already subscribed, its filters are replaced.",
+    text: "The queue gets a copy of each matching message from now on. If it is already subscribed, the filters that you enter replace its own.",
     fields: [
       !known.queue && { name: "queue", label: "Queue", required: true },
       !known.topic && { name: "topic", label: "Topic", required: true },
@@ -55,8 +55,11 @@ function subscribe(known, old = {}) {
       },
     ],
     action: "Subscribe",
-    act: (given) =>
-      call("topic-subscribe", { ...known, ...given, fallback: given.fallback || undefined }).then(() => "Subscribed."),
+    // A filter that the dialog showed is removed when its field is emptied.
+    act: async ({ filter: tags = old.filter && "*", where = old.where && "*", fallback, ...given }) => {
+      await call("topic-subscribe", { ...known, ...given, filter: tags, where, fallback: fallback || undefined });
+      return "Subscribed.";
+    },
   });
 }
 
@@ -81,10 +84,11 @@ function skip({ topic, queue, skippable }) {
   });
 }
 
-function remove({ name, subscribers, scheduled = 0, undecided: prepared = 0 }) {
+function remove({ name, subscribers, scheduled = 0, undecided: prepared = 0, history_messages: kept }) {
+  const ofHistory = kept ? `, and the ${some(kept, "message")} of its history` : "";
   ask({
     title: `Delete the topic ${name}?`,
-    text: `This also deletes its ${some(subscribers, "subscription")}, ${some(scheduled, "timer")} and ${some(prepared, "undecided message")}. Clients that publish to it will get errors. The queues keep their messages.`,
+    text: `This also deletes its ${some(subscribers, "subscription")}, ${some(scheduled, "timer")} and ${some(prepared, "undecided message")}${ofHistory}. Clients that publish to it will get errors. The queues keep their messages.`,
     confirm: name,
     action: "Delete the topic",
     act: async () => {
