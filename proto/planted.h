@@ -111,6 +111,7 @@
     X(gap_ends_bundle, "a gap abandons or forgets a bundle")                           \
     X(gap_ends_claim, "a gap ends the claim of an absent consumer group")              \
     X(gap_detaches_group, "a gap counts as the absence of a consumer group")           \
+    X(gap_ends_unused_queue, "a gap counts as time in which a queue is unused")        \
     X(gap_ends_session, "a gap counts as idle time of a producer session")             \
     X(gap_ends_ack_memory, "a gap ages the records of acks and cancels")               \
     X(discard_without_majority, "a discard counts on voters that do not answer")       \

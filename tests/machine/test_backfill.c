@@ -775,6 +775,18 @@ static void a_group_keeps_its_claim_when_it_must_subscribe(void **state)
     assert_int_equal(shown_topic()->history_messages, 0);
 }
 
+static void a_gap_of_time_ends_no_claim(void **state)
+{
+    struct group g = rest_with(0);
+
+    (void)state;
+    publish_slowly(50);
+    rig_gap(&w.rig, 30 * DAY_MS);
+    pass(1000);
+    MUST(TOPIC_HISTORY, topic_history, .topic = TOPIC, .before = {true, w.rig.now_ms});
+    drain(&g);
+}
+
 static void a_group_with_only_a_lag_is_not_empty(void **state)
 {
     const struct group g = rest_with(0);
@@ -1080,6 +1092,7 @@ int main(int argc, char **argv)
         RULE(the_filter_of_a_subscription_applies_to_the_history),
         RULE(the_checks_of_an_absent_producer_group_block_no_others),
         RULE(a_group_keeps_its_claim_when_it_must_subscribe),
+        RULE(a_gap_of_time_ends_no_claim),
         RULE(a_group_with_only_a_lag_is_not_empty),
         RULE(the_export_of_a_frozen_group_includes_its_lag),
         RULE(a_purge_of_ready_messages_counts_the_lag_and_spares_delayed_ones),

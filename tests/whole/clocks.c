@@ -484,14 +484,14 @@ static void all_set_back(void)
 /* An idle cluster sleeps through one night and is down for another. The days between still count. */
 static void days_and_nights(void)
 {
-    const int day_ms = 130000;
-    const int64_t retention_ms = 3 * day_ms;
+    const int day_ms = 300000; /* Two of these outlast the chores of earlier requests. */
+    const int64_t retention_ms = 700000;
     int64_t sent_ms;
     int64_t down_ms;
     int64_t lasted_ms;
 
     CHECK(queue_create(&scene.caller, "days",
-                       "retention=390000 on_expire=dead_letter dead_letter=" QUEUE) == HF_OK);
+                       "retention=700000 on_expire=dead_letter dead_letter=" QUEUE) == HF_OK);
     sent_ms = clockwork_now();
     CHECK(queue_text(&scene.caller, "days", "old").status == HF_OK);
     probe_pause(day_ms);

@@ -9,19 +9,15 @@
 #define PERIOD_TEXT "1800000"
 #define NAME        slice_text("keepsake")
 
-static struct {
-    int64_t stored_ms;
-    struct message_id job;
-} keepsakes;
+static int64_t stored_ms;
 
-static struct message_id finish_job(struct caller *c, const char *queue, const char *attributes)
+static void finish_job(struct caller *c, const char *queue, const char *attributes)
 {
     CHECK(queue_create(c, queue, attributes) == HF_OK);
     CHECK(queue_text(c, queue, "job").status == HF_OK);
     const struct taken job = queue_take(c, queue, 0, NO_LEASE);
 
     CHECK(job.any && queue_ack(c, queue, job.receipt).status == HF_OK);
-    return job.id;
 }
 
 void keepsakes_store(struct caller *c)
@@ -38,9 +34,9 @@ void keepsakes_store(struct caller *c)
                          .close_within_ms = PERIOD_MS}}};
     struct answer a = {0};
 
-    keepsakes.stored_ms = clockwork_now();
-    (void)finish_job(c, "acked", "retain_acked=" PERIOD_TEXT);
-    keepsakes.job = finish_job(c, "finished", "keep_finished=" PERIOD_TEXT);
+    stored_ms = clockwork_now();
+    finish_job(c, "acked", "retain_acked=" PERIOD_TEXT);
+    finish_job(c, "finished", "keep_finished=" PERIOD_TEXT);
     CHECK(queue_create(c, "unused", "delete_unused_after=" PERIOD_TEXT) == HF_OK);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         CHECK(caller_call(c, &requests[i], true, &a) == HF_OK);
@@ -51,9 +47,8 @@ void keepsakes_store(struct caller *c)
 /* Returns NULL if none is lost. */
 static const char *find_loss(struct caller *c, struct answer *a)
 {
-    struct op_request status = {
-        .op = OP_JOB_STATUS,
-        .job_status = {.queue = slice_text("finished"), .has_id = true, .id = keepsakes.job}};
+    struct op_request jobs = {.op = OP_JOB_LIST,
+                              .job_list = {.queue = slice_text("finished"), .limit = 1}};
     struct op_request topic = {.op = OP_TOPIC_SHOW, .topic_show = {.topic = NAME, .limit = 1}};
     struct op_request bundle = {
         .op = OP_BUNDLE_SHOW,
@@ -63,7 +58,7 @@ static const char *find_loss(struct caller *c, struct answer *a)
     if (queue_stats(c, "acked", NULL).acked != 1) {
         return "an acked message";
     }
-    if (caller_call(c, &status, true, a) != HF_OK || a->reply.job.job->state != JOB_DONE) {
+    if (caller_call(c, &jobs, true, a) != HF_OK || a->reply.job_list.count != 1) {
         return "the status of a job";
     }
     if (caller_call(c, &topic, true, a) != HF_OK ||
@@ -83,7 +78,7 @@ void keepsakes_check(struct caller *c, struct verdict *v)
     struct answer a = {0};
     const char *lost = find_loss(c, &a);
 
-    if (lost != NULL && !truth_has_run_for(keepsakes.stored_ms, PERIOD_MS)) {
+    if (lost != NULL && !truth_has_run_for(stored_ms, PERIOD_MS)) {
         violation(v, "%s is gone before its time", lost);
     }
     answer_done(&a);

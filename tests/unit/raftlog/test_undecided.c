@@ -49,6 +49,23 @@ static void only_the_undecided_message_expires(void **state)
     expect_state(*state, "q", 0, 2, 0, 0);
 }
 
+static void a_gap_parks_it_for_the_rest_of_its_time(void **state)
+{
+    struct rig *r = *state;
+
+    create(r, UNDECIDED_LABEL);
+    (void)send_delayed(r, "undecided", RETENTION_MS + 1);
+    r->now_ms += 1000;
+    rig_gap(r, 10 * RETENTION_MS);
+    (void)rig_fire_due(r);
+    r->now_ms += RETENTION_MS - 1000;
+    (void)rig_fire_due(r);
+    expect_state(r, "q", 0, 0, 0, 1);
+    r->now_ms += 1;
+    (void)rig_fire_due(r);
+    expect_state(r, "q", 0, 0, 0, 0);
+}
+
 static void it_is_delivered_below_the_level(void **state)
 {
     create(*state, UNDECIDED_LABEL);
@@ -65,6 +82,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_undecided_message_expires, rig_setup,
+                                        rig_teardown),
+        cmocka_unit_test_setup_teardown(a_gap_parks_it_for_the_rest_of_its_time, rig_setup,
                                         rig_teardown),
         rig_test_at(LEVEL_UNDECIDED_EXPIRES - 1, it_is_delivered_below_the_level,
                     rig_setup, rig_teardown),
