@@ -97,7 +97,9 @@ static bool store_number(const struct option_row *row, int64_t *member,
 
     if (!unit_read_number(text, 0, INT64_MAX, &number) &&
         (row->kind == OPTION_NUMBER || !unit_read_amount(text, unit, &number))) {
-        return reject(error, "the value is not ", kind_words(row->kind));
+        return row->kind == OPTION_MS && unit_is_ambiguous(text)
+                   ? reject(error, "the value ", unit_duration_problem(text))
+                   : reject(error, "the value is not ", kind_words(row->kind));
     }
     if (number < row->low || number > row->high) {
         option_bounds(row, bounds, sizeof bounds);

@@ -117,6 +117,7 @@ struct sum {
     int64_t ms; /* stops at INT64_MAX */
     int64_t ns;
     int64_t last_unit_ns;
+    bool has_capital_m; /* Other programs mean months by it. */
 };
 
 static void add_ms(struct sum *sum, int64_t count, int64_t factor)
@@ -156,24 +157,35 @@ static bool add_term(const char **at, struct sum *sum)
         sum->ns += (decimals[i] - '0') * place;
     }
     sum->last_unit_ns = u->factor;
+    sum->has_capital_m |= name[0] == 'M' && u->name[1] == '\0';
     *at = name + strlen(u->name);
+    return true;
+}
+
+static bool read_sum(const char *text, struct sum *sum)
+{
+    *sum = (struct sum){.last_unit_ns = INT64_MAX};
+    if (strcmp(text, "0") == 0) {
+        return true;
+    }
+    if (!add_term(&text, sum)) {
+        return false;
+    }
+    while (*text != '\0') {
+        text += strspn(text, " ");
+        if (!add_term(&text, sum)) {
+            return false;
+        }
+    }
     return true;
 }
 
 bool unit_read_long_duration(const char *text, int64_t *ms)
 {
-    struct sum sum = {.last_unit_ns = INT64_MAX};
+    struct sum sum;
 
-    if (strcmp(text, "0") != 0) {
-        if (!add_term(&text, &sum)) {
-            return false;
-        }
-        while (*text != '\0') {
-            text += strspn(text, " ");
-            if (!add_term(&text, &sum)) {
-                return false;
-            }
-        }
+    if (!read_sum(text, &sum) || sum.has_capital_m) {
+        return false;
     }
     add_ms(&sum, (sum.ns + MS_NS - 1) / MS_NS, 1); /* rounded up: never early */
     *ms = sum.ms;
@@ -195,6 +207,9 @@ const char *unit_duration_problem(const char *text)
 {
     int64_t ms;
 
+    if (text != NULL && unit_is_ambiguous(text)) {
+        return "is ambiguous: write 30d for a month, or 1m for a minute";
+    }
     if (text != NULL && unit_read_long_duration(text, &ms)) {
         return "is longer than the maximum of 3650d";
     }
@@ -206,23 +221,9 @@ const char *unit_duration_problem(const char *text)
 
 bool unit_is_ambiguous(const char *text)
 {
-    const size_t number = strspn(text, DIGITS ".");
+    struct sum sum;
 
-    return number > 0 && strcmp(text + number + strspn(text + number, " "), "M") == 0;
-}
-
-bool unit_is_dangerous(const char *setting, size_t len, const char *text)
-{
-    static const char *const deleting[] = {"retention",     "ttl",
-                                           "keep_finished", "retain_acked",
-                                           "keep",          "delete_unused_after"};
-
-    for (size_t i = 0; i < sizeof deleting / sizeof deleting[0]; i++) {
-        if (strlen(deleting[i]) == len && memcmp(setting, deleting[i], len) == 0) {
-            return unit_is_ambiguous(text);
-        }
-    }
-    return false;
+    return read_sum(text, &sum) && sum.has_capital_m;
 }
 
 bool unit_is_required(const char *setting)

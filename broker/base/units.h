@@ -50,13 +50,9 @@ bool unit_read_duration(const char *text, int64_t *ms);
 const char *unit_duration_problem(const char *text);
 /* The same syntax for a caller that has its own bounds. The result stops at INT64_MAX. */
 bool unit_read_long_duration(const char *text, int64_t *ms);
-/* Whether a duration is only a number and a capital M. It is read as minutes, but other programs
- * mean months by it. */
+/* Whether the text would be a duration, but has the unit M. No duration may have it, because some
+ * programs mean minutes by it and others months. */
 bool unit_is_ambiguous(const char *text);
-/* Whether such a duration must be rejected for the attribute, flag or field of this name, because
- * too short a time would delete data. */
-bool unit_is_dangerous(const char *setting, size_t len, const char *text);
-#define UNIT_AMBIGUOUS "is ambiguous: write 30d for a month, or 1m for a minute"
 /* Whether JSON must give the attribute or field of this name with a unit. Most other brokers count in
  * seconds, and here that mistake would delete data a thousand times too early. */
 bool unit_is_required(const char *setting);

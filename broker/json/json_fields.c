@@ -227,10 +227,6 @@ static int read_number(struct writer *w, const struct field *f, const char *name
                             "milliseconds",
                             name);
     }
-    if (field_is_duration(f) && text != NULL &&
-        unit_is_dangerous(field_name(f->number), strlen(field_name(f->number)), text)) {
-        return refuse(w, name, "%s " UNIT_AMBIGUOUS, name);
-    }
     if (field_is_duration(f)) {
         return text != NULL && unit_read_duration(text, out)
                    ? HF_OK
@@ -239,23 +235,39 @@ static int read_number(struct writer *w, const struct field *f, const char *name
     return refuse(w, name, "%s must be a whole number", name);
 }
 
+/* The attributes of a message are whatever users like. */
+static bool is_message_attribute(const struct field *f)
+{
+    return f->number != FIELD_RETRY_POLICY && (f->types & 1u << PACK_BYTES) != 0;
+}
+
 /* Settings of a queue, and the retry policy of a message, which has the same without
  * "retry_". There a duration is a number of ms, and a size one of bytes. */
-static bool is_amount(const struct field *f, const char *key, const json_t *value,
-                      int64_t *out)
+static enum unit_kind kind_of(const struct field *f, const char *key)
 {
     const char *prefix = f->number == FIELD_RETRY_POLICY ? "retry_" : "";
     char name[LIMIT_ATTRIBUTE_NAME];
     enum unit_kind kind;
 
-    if (f->number != FIELD_RETRY_POLICY && (f->types & 1u << PACK_BYTES) != 0) {
-        return false; /* attributes of a message: whatever users like */
+    if (is_message_attribute(f)) {
+        return UNIT_TEXT;
     }
     (void)snprintf(name, sizeof name, "%s%s", prefix, key);
     kind = unit_kind_of(name, strlen(name));
     if (kind == UNIT_ANY && push_setting_find(slice_text(name)) < PUSH_SETTINGS) {
         kind = push_setting_find(slice_text(name)) == PUSH_SETTING_timeout ? UNIT_MS
                                                                            : UNIT_TEXT;
+    }
+    return kind;
+}
+
+static bool is_amount(const struct field *f, const char *key, const json_t *value,
+                      int64_t *out)
+{
+    const enum unit_kind kind = kind_of(f, key);
+
+    if (is_message_attribute(f)) {
+        return false;
     }
     return json_is_string(value) ? unit_read_amount(json_string_value(value), kind, out)
                                  : read_whole(value, kind == UNIT_MS, out);
@@ -316,10 +328,10 @@ static int write_map(struct writer *w, const struct field *f, const char *name,
         switch (json_typeof(value)) {
         case JSON_STRING:
             if (is_amount(f, key, value, &amount)) {
-                if (unit_is_dangerous(key, key_len, json_string_value(value))) {
-                    return refuse(w, name, "%s.%.64s " UNIT_AMBIGUOUS, name, key);
-                }
                 pack_int(&w->out, amount);
+            } else if (kind_of(f, key) == UNIT_MS && unit_is_ambiguous(json_string_value(value))) {
+                return refuse(w, name, "%s.%.64s %s", name, key,
+                              unit_duration_problem(json_string_value(value)));
             } else if (is_waits(f, key) && unit_simplify_waits(json_string_value(value),
                                                                waits, sizeof waits)) {
                 pack_text(&w->out, slice_text(waits));

@@ -224,14 +224,6 @@ static bool refuse_setting(const char *pair, const char *what, char why[FORMAT_W
     return false;
 }
 
-void format_doubt_duration(const char *text)
-{
-    if (unit_is_ambiguous(text)) {
-        format_print(stderr, "warning: %s is read as minutes; for months, write days, as in 30d\n",
-                     text);
-    }
-}
-
 bool format_read_setting(const char *pair, struct hf_attribute *out,
                          char why[FORMAT_WHY])
 {
@@ -259,13 +251,7 @@ bool format_read_setting(const char *pair, struct hf_attribute *out,
             }
             return true;
         }
-        if (unit_is_dangerous(pair, out->name.len, value)) {
-            return refuse_setting(pair, UNIT_AMBIGUOUS, why);
-        }
         if (unit_read_amount(value, kind_of(out), &out->integer)) {
-            if (kind_of(out) == UNIT_MS) {
-                format_doubt_duration(value);
-            }
             out->type = HF_INT;
             return true;
         }

@@ -34,8 +34,6 @@ bool format_read_setting(const char *pair, struct hf_attribute *out,
                          char why[FORMAT_WHY]);
 /* A queue's attribute as it would be given: 30s, 256KiB. */
 void format_setting(FILE *out, const struct hf_attribute *a);
-/* Print a warning if the user may have meant months by this duration. */
-void format_doubt_duration(const char *text);
 
 /* "1.5 s", "20 ms", "2 h 5 min". */
 #define FORMAT_SPAN 32

@@ -273,15 +273,10 @@ bool tool_flag_duration(struct tool *t, const char *name, bool *has, int64_t *ms
         return true;
     }
     clean = format_pasted(text, room);
-    if (unit_is_dangerous(name, strlen(name), clean)) {
-        (void)tool_usage(t, "--%s %s " UNIT_AMBIGUOUS, name, text);
-        return false;
-    }
     if (!unit_read_duration(clean, ms)) {
         (void)tool_usage(t, "--%s %s %s", name, text, unit_duration_problem(clean));
         return false;
     }
-    format_doubt_duration(clean);
     return true;
 }
 

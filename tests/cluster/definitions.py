@@ -583,6 +583,7 @@ class Input(Case):
 
     def test_a_duration_that_may_be_months_is_rejected(self):
         self.rejects({"queues": [queue("q", retention="6M")]}, "retention is ambiguous")
+        self.rejects({"queues": [queue("q", lease="6M")]}, "lease is ambiguous")
         self.rejects({"topics": [{"name": "t", "keep": "1M"}]}, "keep is ambiguous")
 
     def test_however_it_is_saved(self):

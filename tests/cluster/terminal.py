@@ -191,19 +191,20 @@ class Retention(unittest.TestCase):
         self.assertIn("retention=1m would delete 2 messages of queue kept: repeat it with --force", said)
         self.assertEqual(tool("queue set kept retention=1m --force").stderr, "")
 
-    def test_a_capital_m_is_rejected_where_it_would_delete_data(self):
+    def test_a_capital_m_is_rejected_in_every_duration(self):
         fill("monthly", 1)
         tool("topic create monthly")
-        settings = ("retention", "keep_finished", "retain_acked", "delete_unused_after")
+        settings = ("retention", "keep_finished", "retain_acked", "delete_unused_after", "lease")
         for line in (
             *(f"queue set monthly {name}=6M" for name in settings),
             "policy set monthly* retention=1.5M",
             "send monthly x --ttl 1M",
+            "send monthly x --delay 6M",
+            "recur set monthly report x --every 1M",
             "topic keep-history monthly --keep 1M",
         ):
             self.assertIn("write 30d for a month, or 1m for a minute", tool(line, code=2).stderr, line)
-        self.assertIn("2M is read as minutes", tool("queue set monthly lease=2M max_bytes=1M").stderr)
-        self.assertEqual(tool("queue set monthly max_bytes=2M lease=1H2M").stderr, "")
+        self.assertEqual(tool("queue set monthly max_bytes=2M lease=1H2m").stderr, "")
 
     def test_a_dry_run_checks_and_changes_nothing(self):
         fill("expired", 0)

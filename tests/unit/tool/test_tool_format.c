@@ -28,7 +28,20 @@ static void durations_are_read(void **state)
     expect_duration("7d", 604800000);
     expect_duration("3650d", 315360000000);
     expect_duration("5 m", 300000);
-    expect_duration("5M", 300000);
+    expect_duration("5MIN", 300000);
+    expect_duration("1H 5MS", 3600005);
+}
+
+static void a_capital_m_is_rejected_as_ambiguous(void **state)
+{
+    static const char *const months[] = {"6M", "1.5 M", "1H2M", "1M 2s"};
+    int64_t ms;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof months / sizeof *months; i++) {
+        assert_false(unit_read_long_duration(months[i], &ms));
+        assert_non_null(strstr(unit_duration_problem(months[i]), "30d for a month"));
+    }
 }
 
 static void sums_of_units_are_read_and_rounded_up(void **state)
@@ -502,6 +515,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(durations_are_read),
+        cmocka_unit_test(a_capital_m_is_rejected_as_ambiguous),
         cmocka_unit_test(sums_of_units_are_read_and_rounded_up),
         cmocka_unit_test(a_duration_out_of_range_names_the_bound),
         cmocka_unit_test(settings_take_sums_of_units),
