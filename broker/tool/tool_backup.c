@@ -201,8 +201,7 @@ static void find_former(const char *source, struct former *f)
     }
 }
 
-/* An archive has the addresses of its cluster. For a backup, those that the user has set are asked. Scripts
- * have long tested backups by restoring them beside the running cluster, so they only get a warning. */
+/* An archive has the addresses of its cluster. For a backup, those that the user has set are asked. */
 static int check_former(const struct tool *t)
 {
     const char *set = getenv("HOLDFAST_CLUSTER");
@@ -229,8 +228,8 @@ static int check_former(const struct tool *t)
     }
     rc = old_cluster_check(client, former.cluster_id, former.of_archive, &error);
     hf_client_close(client);
-    refuses = rc == HF_E_CONFLICT && (former.of_archive || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
-    if (rc == HF_E_CONFLICT || (rc != HF_OK && former.of_archive)) {
+    refuses = rc == HF_E_CONFLICT;
+    if (refuses || (rc != HF_OK && former.of_archive)) {
         format_print(stderr, "holdfast: cluster restore: %s%s\n", refuses ? "" : "warning: ", error.text);
     }
     return refuses ? TOOL_REFUSED : TOOL_DONE;

@@ -1356,7 +1356,7 @@ const struct tool_command tool_commands[] = {
      "incomplete, or if the directory is not empty. It runs 'holdfastd --restore' "
      "locally.\n"
      "It also fails if the old cluster still has a leader. An archive has that cluster's addresses. For a "
-     "backup, the nodes of --cluster are asked, and without a terminal a leader causes only a warning.",
+     "backup, the nodes of --cluster are asked.",
      restore_flags, tool_cluster_restore},
     GENERATED_CLUSTER_COMMANDS
     {"archive run", "DIR", 1, 1, "copy the cluster's log to a directory, continuously",

@@ -650,9 +650,10 @@ class Restore(Site):
         tool(f"send q expires --at {soon} --ttl 1ms")
         entry = max(node.get("applied", 0) for node in rows("cluster status"))
         tool("cluster backup backup")
-        self.assertIn(
-            "warning: the old cluster", tool("cluster restore backup --data rehearsal", stdin=subprocess.DEVNULL).stderr
-        )
+        rehearsal = "cluster restore backup --data rehearsal"
+        self.assertIn("still has a leader", tool(rehearsal, stdin=subprocess.DEVNULL, code=1).stderr)
+        self.assertFalse(os.path.exists("rehearsal"))
+        tool(f"{rehearsal} --force")
         for line in (
             "user delete gone",
             "user revoke-token ann leaked",
