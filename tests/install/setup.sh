@@ -51,13 +51,18 @@ holdfast user list | grep -q ann || fail 'there is no first user'
 
 mkdir 1/backups
 touch 1/backups/{0-mine,zz-mine}
-holdfast cluster backup own >/dev/null
-for day in {1..7}; do cp own "1/backups/2001-01-0$day-000000"; done
+# The host's clock was wrong: later backups have earlier dates, and all are after today.
+for day in {7..1}; do
+    holdfast queue create "day$day" >/dev/null
+    holdfast cluster backup "1/backups/2999-01-0$day-000000" >/dev/null
+done
+head -c 300 1/backups/2999-01-01-000000 >1/backups/2999-02-01-000000
 tar -xOf "$root/tests/upgrade/stored/0.4.0.tar.xz" backup | tee foreign >1/backups/2000-01-01-000000
 on 1 "$setup" backup >said || fail "$(cat said)"
 holdfast cluster check-backup "$(head -n 1 said | cut -d' ' -f1)" >/dev/null || fail 'there is no backup'
-[ "$(find 1/backups -mindepth 1 | wc -l)" = 10 ] && [ ! -e 1/backups/2001-01-01-000000 ] && [ -e 1/backups/0-mine ] ||
+[ "$(find 1/backups -mindepth 1 | wc -l)" = 11 ] && [ ! -e 1/backups/2999-01-07-000000 ] && [ -e 1/backups/0-mine ] ||
     fail "not just the oldest backup was removed: $(ls -A 1/backups)"
+[ -e 1/backups/2999-02-01-000000.unreadable ] || fail 'a damaged backup counts among the seven'
 cmp foreign 1/backups/2000-01-01-000000.* || fail 'the backup of another cluster is gone'
 
 on 1 "$setup" archive >/dev/null
