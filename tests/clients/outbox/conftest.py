@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 import uuid
+from datetime import timedelta
 from pathlib import Path
 
 import holdfast_client as holdfast
@@ -17,6 +18,7 @@ from cluster import Cluster
 from holdfast_client.records import PauseMode
 from support import ROOT, until
 
+WINDOW = 3600  # The shortest dedup window that the relay accepts.
 OWNER = "nobody" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root.
 
 
@@ -175,7 +177,7 @@ def client(nodes):
 @pytest.fixture
 def queue(client):
     queue = client.queue(f"q{uuid.uuid4().hex}")
-    queue.create()
+    queue.create(dedup_window=WINDOW)
     return queue
 
 
@@ -184,6 +186,7 @@ def topic(client, queue):
     """It has the name of the queue, which subscribes to it."""
     topic = client.topic(queue.name)
     topic.create()
+    client.ops.topic_set(topic=topic.name, dedup_window=timedelta(seconds=WINDOW))
     topic.subscribe(queue.name)
     return topic
 

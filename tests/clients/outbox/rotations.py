@@ -94,7 +94,7 @@ def cluster(tmp_path, monkeypatch):
         shell("holdfast user token shop web-1 >shop.token")
         shell("holdfast user key shop sqs-1 --key-secret-file key-secret >shop.env")
         for queue in QUEUES:
-            shell(f"holdfast queue create {queue} max_failures=1 lease=10m")
+            shell(f"holdfast queue create {queue} max_failures=1 lease=10m dedup_window=1h")
         yield
     finally:
         local_cluster("stop")

@@ -9,6 +9,7 @@ import psycopg
 import pytest
 from cluster import Cluster
 from conftest import (
+    WINDOW,
     Postgres,
     assert_once_and_in_order,
     between_send_and_delete,
@@ -27,13 +28,12 @@ def await_blocked(database):
 def test_columns_and_two_tables_for_one_queue(database, client, queue, start_relay):
     other = 'public."Odd; name"'
     database.sql(print_schema("--table", other))
-    relay = start_relay()
+    start_relay()
     start_relay("--table", other)
     for table, numbers in ("holdfast_outbox", range(100)), (other, range(100, 140)):
         database.insert(queue, numbers, table)
         database.await_rows(0, table)
     assert_once_and_in_order(take(client, queue), range(140))
-    assert "dedup_window of 300 s" in relay.log()
 
     text, large = '{"a": "\\"é\\x41 %s\r\n"}', b"\0\xff" * 100_000
     insert = "INSERT INTO holdfast_outbox (queue, body, body_bytes, delay, key) VALUES (%s, %s, %s, %s, %s)"
@@ -65,7 +65,7 @@ def test_tags_attributes_and_priorities(database, client, queue, start_relay):
 def test_rows_for_a_topic_reach_each_subscriber_once(database, client, queue, topic, start_relays):
     start_relays()
     small = client.queue(f"{queue.name}-small")
-    small.create(max_messages=7)
+    small.create(max_messages=7, dedup_window=WINDOW)
     topic.subscribe(small.name)
     database.sql(
         "INSERT INTO holdfast_outbox (topic, body) VALUES ('missing', 'x'), (%s, repeat('x', 2e6::int))", topic.name
@@ -118,7 +118,7 @@ def test_an_empty_token_file_sets_no_row_aside(database, start_relay, tmp_path, 
     cluster = Cluster(tmp_path / "cluster", size=1, flags=["--auth", "--root-token-file", root], token=token)
     request.addfinalizer(cluster.stop)
     cluster.heal()
-    cluster.call("QUEUE_CREATE", queue="q")
+    cluster.call("QUEUE_CREATE", queue="q", attributes={"dedup_window": WINDOW * 1000})
     start_relay("--cluster", "{}:{}".format(*cluster.direct[1]), "--token-file", own)
     database.sql("INSERT INTO holdfast_outbox (queue, body) VALUES ('q', 'x')")
     query = "SELECT split_part(error, ':', 1), set_aside FROM holdfast_outbox WHERE error <> ''"
@@ -142,10 +142,12 @@ def test_transactions_that_commit_out_of_order_or_roll_back(database, client, qu
 
 def test_bad_rows_are_set_aside_and_blocked_queues_hold_up_no_other(database, client, queue, start_relays):
     start_relays()
-    missing, unique, full = (client.queue(f"{queue.name}-{name}") for name in ("missing", "unique", "full"))
-    unique.create(dedup_mode="until_done")
-    full.create(max_messages=7)
-    for blocked in missing, unique, full:
+    names = "missing", "unique", "full", "brief"
+    missing, unique, full, brief = (client.queue(f"{queue.name}-{name}") for name in names)
+    unique.create(dedup_mode="until_done", dedup_window=WINDOW)
+    full.create(max_messages=7, dedup_window=WINDOW)
+    brief.create(dedup_window=WINDOW - 1)
+    for blocked in missing, unique, full, brief:
         database.insert(blocked, range(20))
     database.sql(
         f"""INSERT INTO holdfast_outbox (queue, body, key, delay) VALUES
@@ -155,25 +157,26 @@ def test_bad_rows_are_set_aside_and_blocked_queues_hold_up_no_other(database, cl
         ('{queue.name}', repeat('x', 7000000), NULL, NULL)"""
     )
     query = "SELECT split_part(error, ':', 1), set_aside FROM holdfast_outbox WHERE error <> '' ORDER BY position"
-    expected = [(status, False) for status in ("QueueNotFound", "Conflict", "QueueFull")]
+    expected = [(status, False) for status in ("QueueNotFound", "Conflict", "QueueFull", "Conflict")]
     expected += [(status, True) for status in ("TooLarge", *["InvalidArgument"] * 3, "TooLarge")]
     until(lambda: database.sql(query) == expected, f"the errors {expected}", interval=0.1)
     until(lambda: queue.stats().ready >= 2, "the jobs of the good rows")
     assert take(client, queue) == [b"first", b"last"]
 
-    missing.create()
+    missing.create(dedup_window=WINDOW)
+    brief.set(dedup_window=WINDOW)
     unique.set(dedup_mode="window", force=True)
     full.set(max_messages=20)
     database.sql("UPDATE holdfast_outbox SET key = NULL, set_aside = false WHERE body = 'long key'")
     database.await_rows(4)
     assert take(client, queue) == [b"long key"]
-    for blocked in missing, unique, full:
+    for blocked in missing, unique, full, brief:
         assert_once_and_in_order(take(client, blocked), range(20))
 
 
 def test_locked_rows_hold_up_only_their_own_queue(database, client, queue, start_relay):
     relay, other = start_relay(), client.queue(f"{queue.name}-other")
-    other.create()
+    other.create(dedup_window=WINDOW)
     with between_send_and_delete(database, client, queue, range(5)):
         until(lambda: "from being deleted" in relay.log(), "the warning")
         database.insert(other, [7])

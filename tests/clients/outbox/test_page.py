@@ -43,7 +43,7 @@ def test_the_commands(database, client, start_relay, monkeypatch):
 
 def test_django_and_sqlalchemy(database, client, url_of_the_shop):
     shipments = client.queue("shipments")
-    shipments.ensure()
+    shipments.ensure(dedup_window=86400)
     connection = {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "USER": "shop"}
     settings = {"default": {**connection, "HOST": str(database.folder)}}
     setup = f"import django.conf; django.conf.settings.configure(DATABASES={settings}); django.setup()\n"

@@ -21,11 +21,11 @@ from .._plan import Caller, Plan, awaitable
 from .._spec import Field, Limit, Op
 from .._values import Fields, pack
 from ..records import TxKind
-from ._table import BODY_BYTES_MAX, Destination, Row, log
+from ._table import BODY_BYTES_MAX, Destination, Row
 
 CHECK_EVERY = 10.0  # seconds for which the dedup settings of a destination are trusted
-WINDOW_MS_MIN = 60_000  # A relay must be able to start again within the window.
-WINDOW_MS_ADVISED = 3_600_000
+WINDOW_MS_MIN = 3_600_000  # The window must outlast an outage of the relays, the database or the cluster.
+WINDOW_SETTING = {"queue": "dedup_window=1d", "topic": "--dedup-window 1d"}
 
 
 def is_attribute_value(value: object) -> bool:
@@ -107,7 +107,6 @@ class Sender:
         self._client = client
         self._checked: set[Destination] = set()
         self._checked_until = 0.0
-        self._warned: set[Destination] = set()
 
     async def send(self, to: Destination, rows: list[Row]) -> tuple[list[Row], HoldfastError | None]:
         """Returns the rows that the cluster has confirmed, and the first error if there are others."""
@@ -142,11 +141,9 @@ class Sender:
             self._checked_until = time.monotonic() + CHECK_EVERY
         if to in self._checked:
             return
-        window_ms = await self._window_ms(to)
-        if window_ms < WINDOW_MS_MIN:
-            raise errors.Conflict(f"the {to.kind} could store a row twice: set its dedup_window to a minute or more")
-        if window_ms < WINDOW_MS_ADVISED and to not in self._warned:
-            self._warned.add(to)
-            advice = "%s has a dedup_window of %d s, so a longer outage can repeat a few jobs: set it to 1h or more"
-            log.warning(advice, to, window_ms // 1000)
+        if await self._window_ms(to) < WINDOW_MS_MIN:
+            raise errors.Conflict(
+                f"the {to.kind} could store a row twice: set its dedup_window to an hour or more, as in "
+                f"holdfast {to.kind} set {to.name} {WINDOW_SETTING[to.kind]}"
+            )
         self._checked.add(to)
