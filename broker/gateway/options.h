@@ -52,6 +52,10 @@
     X(bool, reject_unknown_groups, "reject-unknown-groups", FLAG,                      \
       "reject a RocketMQ consumer whose group does not exist, instead of creating it", \
       .initial = "no")                                                                 \
+    X(bool, encrypted_disks, "encrypted-disks", FLAG,                                  \
+      "declare that the disks of all nodes are encrypted, so that a queue of SQS may " \
+      "ask for encryption and report it",                                              \
+      .initial = "no")                                                                 \
     X(const char *, beanstalk_listen, "beanstalk-listen", ADDRESS,                     \
       "address for beanstalkd clients, always without TLS; off disables it",           \
       .placeholder = "HOST:PORT", .initial = BEANSTALK_LISTEN_USUAL,                   \

@@ -1,6 +1,8 @@
 """What programs written for Amazon SQS see, asked with nothing but HTTP: one function per rule in README.md.
 
 usage: python3 tests/doors/sqs/behaviour.py URL [NAME...]      a gateway; only these functions
+
+The rules on encryption start a second gateway, so they need HOLDFAST_CLUSTER, and holdfast-gateway in PATH.
 """
 
 import base64
@@ -16,7 +18,7 @@ import urllib.parse
 import xml.etree.ElementTree as xml
 from concurrent.futures import ThreadPoolExecutor
 
-from support import PATIENCE, until
+from support import PATIENCE, Gateway, until
 
 NAMESPACE = "{http://queue.amazonaws.com/doc/2012-11-05/}"
 
@@ -276,7 +278,36 @@ def attributes_of_a_queue(sqs):
 
 
 @rule
-def a_queue_is_encrypted_in_one_way(sqs):
+def a_queue_is_encrypted_in_one_way(_):
+    with Gateway("--encrypted-disks") as gateway:
+        change_encryption(Sqs(f"http://{gateway.address}"))
+
+
+@rule
+def encryption_needs_encrypted_disks(sqs):
+    key, managed = "KmsMasterKeyId", "SqsManagedSseEnabled"
+    queue = Queue(sqs, "unencrypted", **{managed: "false"})
+    for wanted in {managed: "true"}, {key: "alias/mine"}:
+        assert "--encrypted-disks" in str(refused("InvalidAttributeValue", Queue, sqs, "secret", **wanted))
+        refused("InvalidAttributeValue", queue, "SetQueueAttributes", Attributes=wanted)
+        with Gateway("--encrypted-disks") as gateway:
+            Sqs(f"http://{gateway.address}")("SetQueueAttributes", QueueUrl=queue.url, Attributes=wanted)
+        assert queue.get(key, managed) == {managed: "false"}
+    assert Queue(sqs, "unasked").get(key, managed) == {managed: "false"}
+
+
+@rule
+def a_policy_cannot_deny(sqs):
+    allow, deny = ({"Effect": effect, "Principal": "*", "Action": "sqs:SendMessage"} for effect in ("Allow", "Deny"))
+    queue = Queue(sqs, "allowing", Policy=json.dumps({"Statement": [allow]}))
+    for statement in deny, [allow, deny]:
+        policy = {"Policy": json.dumps({"Statement": statement})}
+        assert "Deny" in str(refused("InvalidAttributeValue", Queue, sqs, "denying", **policy))
+        refused("InvalidAttributeValue", queue, "SetQueueAttributes", Attributes=policy)
+    assert json.loads(queue.get("Policy")["Policy"]) == {"Statement": [allow]}
+
+
+def change_encryption(sqs):
     key, managed, reuse = "KmsMasterKeyId", "SqsManagedSseEnabled", "KmsDataKeyReusePeriodSeconds"
     queue = Queue(sqs, "encrypted", **{reuse: "60"})
     assert Queue(sqs, "encrypted", **{reuse: "60"}).get(key, managed, reuse) == {managed: "true"}

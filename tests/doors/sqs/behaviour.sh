@@ -10,7 +10,8 @@ trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; r
 need python3 curl
 start_cluster --dir "$work/cluster" --nodes 1 --build "$(realpath "${HOLDFAST_BUILD:-build}")"
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
-python3 tests/doors/sqs/behaviour.py "$url" "$@"
+HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") PATH=$(realpath "${HOLDFAST_BUILD:-build}"):$PATH \
+    python3 tests/doors/sqs/behaviour.py "$url" "$@"
 [ $# -gt 0 ] || tests/doors/console/visited.sh "$url" sqs
 [ $# -gt 0 ] || python3 tests/doors/sqs/refusals.py "$url"
 [ $# -gt 0 ] || python3 tests/doors/sqs/fifo.py "$url"

@@ -110,7 +110,7 @@ def a_value_that_a_policy_overrides_is_no_difference(sqs):
     assert response.status == 200, body
     for name in ("ruled", "ruled", "ruled.fifo", "ruled.fifo"):
         assert Queue(sqs, name, VisibilityTimeout="45", DelaySeconds="1").get()["VisibilityTimeout"] == "120"
-    for other in ({"DelaySeconds": "2"}, {"KmsMasterKeyId": "k"}):
+    for other in ({"DelaySeconds": "2"}, {"Policy": "{}"}):
         refusal = refused("QueueNameExists", Queue, sqs, "ruled", VisibilityTimeout="45", **other)
         assert str(refusal).endswith(next(iter(other))), refusal
     Queue(sqs, "unruled", VisibilityTimeout="45")

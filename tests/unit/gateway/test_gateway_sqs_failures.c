@@ -80,7 +80,7 @@ static unsigned call(const char *target, const char *body)
     t.counting = false;
     t.allocations = 0;
     arena_init(&request.arena, 1u << 20);
-    sqs_handle(NULL, "", NULL, &request);
+    sqs_handle(&(struct sqs_config){.key_secret = ""}, NULL, &request);
     arena_done(&request.arena);
     return t.code;
 }

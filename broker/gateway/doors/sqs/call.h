@@ -25,6 +25,7 @@ struct sqs_call {
     struct slice arn_prefix; /* if present, the response repeats this one in its ARNs */
     bool form;               /* form-encoded request, XML response */
     bool fifo;               /* the queue name ends with .fifo */
+    bool encrypted_disks;    /* see sqs_config */
     void *state;             /* owned by the operation */
 };
 

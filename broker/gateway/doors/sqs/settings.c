@@ -202,12 +202,38 @@ static bool write_number(const struct sqs_call *c, const struct setting *s,
     return true;
 }
 
+static bool is_denial(const json_t *statement)
+{
+    const char *effect = json_string_value(json_object_get(statement, "Effect"));
+
+    return effect != NULL && strcasecmp(effect, "Deny") == 0;
+}
+
+/* A policy is stored but not enforced, so it must not promise to keep anybody out. */
+static bool check_policy(const struct setting *s, const char *text, struct sqs_refusal *refusal)
+{
+    json_t *policy = json_read(slice_text(text), 0, NULL);
+    const json_t *statements = json_object_get(policy, "Statement");
+    const bool is_object = json_is_object(policy);
+    bool denies = is_denial(statements);
+
+    for (size_t i = 0; i < json_array_size(statements); i++) {
+        denies = denies || is_denial(json_array_get(statements, i));
+    }
+    json_decref(policy);
+    if (denies) {
+        return sqs_fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
+                             "Invalid value for the parameter Policy. Reason: Holdfast does not "
+                             "enforce a Deny statement. Remove it, and use Holdfast's permissions.");
+    }
+    return is_object || wrong_value(refusal, s->name);
+}
+
 static bool write_label(const struct setting *s, const json_t *value,
                         struct pairs *labels, struct sqs_refusal *refusal)
 {
     char label[SETTINGS_LABEL_MAX];
     const char *text = json_string_value(value);
-    json_t *json = NULL;
 
     label_name(s, label);
     if (s->kind == SETTING_FLAG) {
@@ -230,13 +256,8 @@ static bool write_label(const struct setting *s, const json_t *value,
     if (s->kind == SETTING_ALLOW && !sqs_redrive_check_allow(value, refusal)) {
         return false;
     }
-    if (s->kind == SETTING_JSON) {
-        json = json_read(slice_text(text), 0, NULL);
-        if (!json_is_object(json)) {
-            json_decref(json);
-            return wrong_value(refusal, s->name);
-        }
-        json_decref(json);
+    if (s->kind == SETTING_JSON && !check_policy(s, text, refusal)) {
+        return false;
     }
     pairs_text(labels, label, slice_text(text));
     return true;
@@ -289,8 +310,8 @@ static bool write_setting(const struct sqs_call *c, const struct setting *s,
 }
 
 /* A queue is encrypted with one kind of key: what is switched on ends the other. */
-static bool write_encryption(const json_t *given, struct pairs *labels,
-                             struct sqs_refusal *refusal)
+static bool write_encryption(const struct sqs_call *c, const json_t *given,
+                             struct pairs *labels, struct sqs_refusal *refusal)
 {
     static const char key[] = "KmsMasterKeyId", managed[] = "SqsManagedSseEnabled";
     const char *flag = flag_of(json_object_get(given, managed));
@@ -302,6 +323,13 @@ static bool write_encryption(const json_t *given, struct pairs *labels,
             refusal, FAULT_ATTRIBUTE_NAME,
             "You can use one type of server-side encryption (SSE) at one "
             "time. You can either enable KMS SSE or SQS SSE.");
+    }
+    if ((by_service || by_key) && !c->encrypted_disks) {
+        return sqs_fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
+                             "Invalid value for the parameter %s. Reason: Holdfast does not "
+                             "encrypt messages. Remove it, or encrypt the nodes' disks and start "
+                             "the gateway with --encrypted-disks.",
+                             by_key ? key : managed);
     }
     if (by_service && json_object_get(given, key) == NULL) {
         pairs_nil(labels, SETTINGS_LABEL "KmsMasterKeyId");
@@ -336,7 +364,7 @@ bool sqs_settings_write(const struct sqs_call *c, const json_t *given,
             return false;
         }
     }
-    return write_encryption(given, labels, refusal);
+    return write_encryption(c, given, labels, refusal);
 }
 
 void sqs_settings_write_defaults(const struct sqs_call *c, const json_t *given,
@@ -497,6 +525,11 @@ json_t *sqs_settings_show(const struct sqs_call *c, const struct op_queue_info *
         if (!settings[i].fifo_only || c->fifo) {
             show_setting(c, &settings[i], queue, shown);
         }
+    }
+    if (!c->encrypted_disks) { /* The labels may date from a gateway that had the option. */
+        (void)json_object_del(shown, "KmsMasterKeyId");
+        (void)json_object_del(shown, "KmsDataKeyReusePeriodSeconds");
+        (void)json_object_set_new(shown, "SqsManagedSseEnabled", json_string("false"));
     }
     show_number(shown, "ApproximateNumberOfMessages", (int64_t)queue->ready);
     /* SQS has no count for parked messages, and no receive gets them. */

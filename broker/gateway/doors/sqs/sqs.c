@@ -214,8 +214,7 @@ void sqs_reject(struct http_request *http, const struct op_error *error)
     sqs_refuse(c, &refusal);
 }
 
-void sqs_handle(struct logins *logins, const char *key_secret, const char *token,
-                struct http_request *http)
+void sqs_handle(const struct sqs_config *config, const char *token, struct http_request *http)
 {
     char key[ACCESS_KEY_SECRET_BYTES] = "";
     struct sqs_refusal refusal;
@@ -230,6 +229,7 @@ void sqs_handle(struct logins *logins, const char *key_secret, const char *token
     if (c == NULL) {
         return;
     }
+    c->encrypted_disks = config->encrypted_disks;
     read_region(c);
     http->keeps_body = true;
     if (!read_input(c, &name, &refusal)) {
@@ -244,10 +244,10 @@ void sqs_handle(struct logins *logins, const char *key_secret, const char *token
         sqs_refuse_with(c, FAULT_ACTION,
                         "The action %.64s is not valid for this endpoint.", name);
     } else if (!find_queue(c, &refusal) ||
-               !sqs_signature_check(&c->call, service_of(c), key_secret, key,
+               !sqs_signature_check(&c->call, service_of(c), config->key_secret, key,
                                     &refusal)) {
         sqs_refuse(c, &refusal);
-    } else if (call_sign_in(&c->call, logins, key, token)) {
+    } else if (call_sign_in(&c->call, config->logins, key, token)) {
         c->operation->run(c);
     }
 }
