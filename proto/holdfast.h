@@ -93,6 +93,7 @@ enum hf_status {
     HF_E_FROZEN = -38,
     HF_E_ALREADY_DECIDED = -39,
     HF_E_FORCE_REQUIRED = -40,
+    HF_E_NO_SUBSCRIBER = -43,
     HF_E_BUNDLE_ENDED = -48
 };
 /* END statuses */

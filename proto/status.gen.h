@@ -46,6 +46,7 @@
     X(HF_E_FROZEN, -38, "Frozen", RETRIABLE, "the queue, topic or feature is frozen") \
     X(HF_E_ALREADY_DECIDED, -39, "AlreadyDecided", CLIENT, "the prepared message was decided the other way") \
     X(HF_E_FORCE_REQUIRED, -40, "ForceRequired", CLIENT, "the change would delete stored data") \
+    X(HF_E_NO_SUBSCRIBER, -43, "NoSubscriber", CLIENT, "the topic has no subscription and no history") \
     X(HF_E_BUNDLE_ENDED, -48, "BundleEnded", CLIENT, "the bundle has finished, or was cancelled or abandoned")
 
 #endif

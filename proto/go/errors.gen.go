@@ -124,5 +124,8 @@ var ErrAlreadyDecided error = &Error{Status: wire.StatusAlreadyDecided, ErrorDet
 // ErrForceRequired matches the status ForceRequired: the change would delete stored data.
 var ErrForceRequired error = &Error{Status: wire.StatusForceRequired, ErrorDetail: detail("the change would delete stored data")}
 
+// ErrNoSubscriber matches the status NoSubscriber: the topic has no subscription and no history.
+var ErrNoSubscriber error = &Error{Status: wire.StatusNoSubscriber, ErrorDetail: detail("the topic has no subscription and no history")}
+
 // ErrBundleEnded matches the status BundleEnded: the bundle has finished, or was cancelled or abandoned.
 var ErrBundleEnded error = &Error{Status: wire.StatusBundleEnded, ErrorDetail: detail("the bundle has finished, or was cancelled or abandoned")}

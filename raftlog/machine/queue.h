@@ -173,7 +173,7 @@ struct queue {
     bool has_budget;  /* A bit of `budgets` is set. */
     bool is_unbooked; /* It is on the table's list `unbooked`. */
     bool stalled; /* see machine_queue; no command may decide by it */
-    bool waits_for_thaw; /* routing/timers.h; it only tells the leader not to fire */
+    bool waits_for_audience; /* routing/timers.h; it only tells the leader not to fire */
     bool is_awaited; /* routing/backfill.h; no command may decide by it */
     struct queue_front front; /* nor by this */
     uint64_t redelivered; /* of `received`, since the state was loaded */

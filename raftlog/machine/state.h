@@ -111,7 +111,7 @@ struct machine {
     uint64_t next_recur;
     uint32_t recurs;
     bool has_deferred;      /* memory only: false if deferred.h has no work */
-    bool timers_wait;       /* memory only: false if no queue has `waits_for_thaw` */
+    bool timers_wait;       /* memory only: false if no queue has `waits_for_audience` */
     int64_t redrive_due_ms; /* memory only: reckoned anew at a start */
     /* Memory only, for the operator: messages that were parked since this process began
      * because their dead-letter queue did not take them, and the last such queue. */

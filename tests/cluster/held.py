@@ -198,6 +198,9 @@ class Held(unittest.TestCase):
             return sum(map(int, re.findall(r"^holdfast_unrouted_total (\d+)", node_metrics(), re.M)))
 
         t, before = self.name, unrouted()
+        self.assertIn("no queue subscribes", tool(f"publish {t} x", code=1).stderr)
+        self.subscribe()
+        tool(f"topic subscribe {t} {t} --filter other")
         for decision in ("rollback", "commit"):
             tool(f"topic {decision} {t} {rows(f'publish {t} x --prepare')[0]['id']}")
         tool(f"publish {t} x --delay 1ms --route-when-due")

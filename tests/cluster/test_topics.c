@@ -194,8 +194,11 @@ static void a_forgotten_fallback_queue_stays_small_and_goes(void **state)
     int rc = HF_OK;
 
     tool(c, 0, "", "topic create odd");
-    tool(c, 0, "", "publish odd lost");
+    tool(c, 1, "", "publish odd rejected");
     tool(c, 0, "", "queue create rest --set max_messages=1 --set on_full=delete_oldest");
+    tool(c, 0, "", "topic subscribe odd rest --filter other");
+    tool(c, 0, "", "publish odd lost");
+    tool(c, 0, "", "topic unsubscribe odd rest");
     tool(c, 0, "", "topic subscribe odd rest --fallback");
     tool(c, 0, "", "publish odd one");
     tool(c, 0, "", "publish odd two");

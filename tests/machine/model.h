@@ -621,6 +621,8 @@ bool model_check_topics(struct model *m, const struct op_topic_list_reply *page)
 bool model_check_topic(struct model *m, int topic, const struct op_reply *reply);
 /* FIRE of both holding queues of a topic. */
 void model_held_fire(struct model *m, int topic);
+/* Whether the topic keeps the timers that are due. */
+bool model_timers_wait(const struct model *m, const struct model_topic *t);
 /* All that a TOPIC_PEEK lists. */
 /* Whether a dedup id was stored under a longer window than its queue has now. */
 bool model_once_any_outdated(const struct model *m);

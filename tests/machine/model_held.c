@@ -254,11 +254,16 @@ static struct model_held *first(struct model *m, const struct model_topic *t,
     return best;
 }
 
+bool model_timers_wait(const struct model *m, const struct model_topic *t)
+{
+    return model_has_frozen_subscriber(m, t) || model_lacks_audience(m, t);
+}
+
 static void fire_timers(struct model *m, struct model_topic *t)
 {
     struct model_held *h;
 
-    while (!model_has_frozen_subscriber(m, t) && (h = first(m, t, NULL)) != NULL) {
+    while (!model_timers_wait(m, t) && (h = first(m, t, NULL)) != NULL) {
         (void)route(m, t, h);
     }
 }
@@ -382,6 +387,9 @@ static bool decide(struct model *m, struct model_topic *t,
     }
     if (!already && op->kind == DECISION_COMMIT && model_has_frozen_subscriber(m, t)) {
         return model_same_status(m, reply->error.status, HF_E_FROZEN);
+    }
+    if (!already && op->kind == DECISION_COMMIT && model_lacks_audience(m, t)) {
+        return model_same_status(m, reply->error.status, HF_E_NO_SUBSCRIBER);
     }
     if (!already && op->kind == DECISION_COMMIT) {
         queues = route(m, t, h);

@@ -376,6 +376,8 @@ int model_targets(const struct model *m, const struct model_topic *t,
                   const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status,
                   uint32_t *skipped);
 uint32_t model_count_subscribers(const struct model_topic *t);
+/* Whether the topic rejects publishes and commits, because nothing would keep their messages. */
+bool model_lacks_audience(const struct model *m, const struct model_topic *t);
 /* The queue subscribes to everything, without labels. */
 void model_subscription_begin(struct model_topic *t, int queue);
 bool model_subscription_wants(const struct model_topic *t, int queue,

@@ -71,6 +71,11 @@ uint32_t model_count_subscribers(const struct model_topic *t)
     return n;
 }
 
+bool model_lacks_audience(const struct model *m, const struct model_topic *t)
+{
+    return m->level >= 11 && model_count_subscribers(t) == 0 && t->history == 0;
+}
+
 /* A group that reads the history counts, although publishes pass it by. */
 static bool is_listed(const struct model *m, const struct model_topic *t, int queue)
 {
@@ -450,6 +455,9 @@ static bool publish_one(struct model *m, struct model_topic *t,
     if (m->level >= 9 && model_first_publish(m, t, e) != NULL) {
         *accepted = true;
         return check_duplicate(m, model_first_publish(m, t, e), got);
+    }
+    if (model_lacks_audience(m, t)) {
+        return model_same_status(m, got->error.status, HF_E_NO_SUBSCRIBER);
     }
     if (count < 0) {
         return model_same_status(m, got->error.status, status);

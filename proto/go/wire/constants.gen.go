@@ -554,6 +554,8 @@ const (
 	StatusAlreadyDecided Status = 39
 	// StatusForceRequired: the change would delete stored data.
 	StatusForceRequired Status = 40
+	// StatusNoSubscriber: the topic has no subscription and no history.
+	StatusNoSubscriber Status = 43
 	// StatusBundleEnded: the bundle has finished, or was cancelled or abandoned.
 	StatusBundleEnded Status = 48
 )
@@ -642,6 +644,8 @@ func (v Status) String() string {
 		return "AlreadyDecided"
 	case StatusForceRequired:
 		return "ForceRequired"
+	case StatusNoSubscriber:
+		return "NoSubscriber"
 	case StatusBundleEnded:
 		return "BundleEnded"
 	}
@@ -732,6 +736,8 @@ func (v Status) Class() Class {
 	case StatusAlreadyDecided:
 		return ClassClient
 	case StatusForceRequired:
+		return ClassClient
+	case StatusNoSubscriber:
 		return ClassClient
 	case StatusBundleEnded:
 		return ClassClient

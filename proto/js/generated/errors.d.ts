@@ -202,6 +202,11 @@ export class ForceRequired extends HoldfastError {
   readonly status: "ForceRequired";
 }
 
+/** The topic has no subscription and no history. */
+export class NoSubscriber extends HoldfastError {
+  readonly status: "NoSubscriber";
+}
+
 /** The bundle has finished, or was cancelled or abandoned. */
 export class BundleEnded extends HoldfastError {
   readonly status: "BundleEnded";

@@ -244,6 +244,12 @@ class ForceRequired extends HoldfastError {
   static category = "client";
 }
 
+class NoSubscriber extends HoldfastError {
+  static code = 43;
+  static status = "NoSubscriber";
+  static category = "client";
+}
+
 class BundleEnded extends HoldfastError {
   static code = 48;
   static status = "BundleEnded";
@@ -291,5 +297,6 @@ module.exports = {
   Frozen,
   AlreadyDecided,
   ForceRequired,
+  NoSubscriber,
   BundleEnded,
 };

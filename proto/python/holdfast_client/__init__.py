@@ -59,6 +59,7 @@ from .errors import (
     Frozen,
     AlreadyDecided,
     ForceRequired,
+    NoSubscriber,
     BundleEnded,
 )
 
@@ -141,6 +142,7 @@ __all__ = [
     "Frozen",
     "AlreadyDecided",
     "ForceRequired",
+    "NoSubscriber",
     "BundleEnded",
     # END exported errors
 ]

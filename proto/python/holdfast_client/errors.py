@@ -165,5 +165,9 @@ class ForceRequired(HoldfastError, code=40, category="client"):
     """The change would delete stored data."""
 
 
+class NoSubscriber(HoldfastError, code=43, category="client"):
+    """The topic has no subscription and no history."""
+
+
 class BundleEnded(HoldfastError, code=48, category="client"):
     """The bundle has finished, or was cancelled or abandoned."""

@@ -145,15 +145,16 @@ static void answer_gone(struct machine *m, const struct queue *q,
     }
 }
 
-/* Load the subscribers for a commit. Returns false if one is frozen or its budget is overdrawn, or
- * if the store has failed. */
+/* Load the subscribers for a commit. Returns false if there is none, if one is frozen or its budget
+ * is overdrawn, or if the store has failed. */
 static bool may_commit(struct machine *m, struct slice topic, struct audience *audience,
                        struct op_error *error)
 {
     const struct queue *frozen;
     struct queue *overdrawn;
 
-    if (!publish_audience(m, topic, audience)) {
+    if (!publish_audience(m, topic, audience) ||
+        publish_check_audience(m, audience, error) != HF_OK) {
         return false;
     }
     frozen = publish_frozen_subscriber(audience);

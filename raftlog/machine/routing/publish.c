@@ -225,6 +225,19 @@ static bool complete_notices(const struct op_send_entry *e, struct target *targe
     return any;
 }
 
+int publish_check_audience(struct machine *m, const struct audience *audience,
+                           struct op_error *error)
+{
+    if (m->level < LEVEL_NEEDS_SUBSCRIBER || audience->count > 0 || audience->history != NULL) {
+        return HF_OK;
+    }
+    return error == NULL
+               ? HF_E_NO_SUBSCRIBER
+               : refuse(&m->arena, error, HF_E_NO_SUBSCRIBER, "topic",
+                        "no queue subscribes to the topic, so the message would be lost: "
+                        "subscribe a queue first");
+}
+
 static void publish_one(struct machine *m, const struct audience *audience,
                         const struct op_send_entry *e, struct op_publish_result *result)
 {
@@ -248,6 +261,9 @@ static void publish_one(struct machine *m, const struct audience *audience,
     if (e->body.data == NULL) {
         (void)refuse(&m->arena, &result->error, HF_E_INVALID_ARGUMENT, "body",
                      "a message needs a body; it may be empty");
+        return;
+    }
+    if (publish_check_audience(m, audience, &result->error) != HF_OK) {
         return;
     }
     found = route(m, subs, count, e, targets, &result->error);

@@ -46,6 +46,12 @@ int publish_read(struct machine *m, uint64_t id, struct arena *arena,
 /* Send `to` copies of the ready messages of `from`: see `copy_from` of TOPIC_SUBSCRIBE. */
 void publish_backlog(struct machine *m, const struct queue *from, struct queue *to);
 
+/* Fails with NoSubscriber if nothing would keep a message, whatever its content is. `error` may be
+ * NULL. Below this level, such a message was dropped. */
+#define LEVEL_NEEDS_SUBSCRIBER 11U
+int publish_check_audience(struct machine *m, const struct audience *audience,
+                           struct op_error *error);
+
 /* Subscribers take a held message whatever their limits say, so none is routed while one of these
  * two functions finds a queue. Both ignore the subscriptions that may be skipped. */
 

@@ -43,8 +43,9 @@ static uint32_t route_due(struct machine *m, struct queue *q, uint32_t *budget)
     for (uint32_t i = 0; m->level >= 7 && i < audience.count; i++) {
         cost += match_compile_records(&audience.subs[i]);
     }
-    q->waits_for_thaw = publish_frozen_subscriber(&audience) != NULL;
-    if (q->waits_for_thaw) {
+    q->waits_for_audience = publish_frozen_subscriber(&audience) != NULL ||
+                              publish_check_audience(m, &audience, NULL) != HF_OK;
+    if (q->waits_for_audience) {
         m->timers_wait = true;
         return cost;
     }
@@ -84,8 +85,8 @@ void timers_wake(struct machine *m)
     for (uint32_t i = 0; m->timers_wait && i < m->queues.count; i++) {
         struct queue *q = m->queues.all[i];
 
-        if (q->waits_for_thaw) {
-            q->waits_for_thaw = false;
+        if (q->waits_for_audience) {
+            q->waits_for_audience = false;
             queue_touch(&m->queues, q);
         }
     }

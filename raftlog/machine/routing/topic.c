@@ -851,6 +851,7 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
         }
         topic.subscriptions++;
         topic_store(m, op->topic, &topic);
+        timers_wake(m);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "raftlog/machine/loss.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/holding.h"
+#include "raftlog/machine/routing/timers.h"
 #include "raftlog/rules/refuse.h"
 
 #include <sys/param.h>
@@ -45,6 +46,7 @@ static struct queue *create(struct machine *m, const struct apply *a,
     config.value[QUEUE_retain_acked] = TOPIC_HISTORY_GROUP_MS;
     config.value[QUEUE_on_delay_overflow] = OVERFLOW_DELIVER_NOW;
     admin_configure(m, history, &config);
+    timers_wake(m);
     if (topic_next_subscriber(m, topic, NULL) != NULL) {
         topic_history_end_protection(m, history);
     }

@@ -96,7 +96,7 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
     if (frozen_stops_queue(m, q)) {
         return INT64_MAX;
     }
-    if (!q->waits_for_thaw) {
+    if (!q->waits_for_audience) {
         next = MAX(q->earliest_ms[LANE_SCHEDULED], q->timers_retry_ms);
     }
     for (int lane = LANE_EXPIRE; lane < LANES; lane++) {

@@ -83,6 +83,16 @@ def test_rows_for_a_topic_reach_each_subscriber_once(database, client, queue, to
         assert_once_and_in_order(take(client, subscriber), range(200))
 
 
+def test_rows_wait_for_the_first_subscription(database, client, queue, topic, start_relay):
+    start_relay()
+    topic.unsubscribe(queue.name)
+    database.insert(topic, range(8), to="topic")
+    until(lambda: database.sql("SELECT 1 FROM holdfast_outbox WHERE error LIKE 'NoSubscriber%'"), "the error")
+    topic.subscribe(queue.name)
+    database.await_rows(0)
+    assert_once_and_in_order(take(client, queue), range(8))
+
+
 def test_a_row_that_a_topic_rejects_is_not_overtaken_in_its_group(database, client, queue, topic, start_relay):
     start_relay()
     full = client.queue(f"{queue.name}-full")

@@ -656,6 +656,54 @@ static void a_recall_finds_a_copy_behind_many_ready_ones(void **state)
     assert_int_equal(recallable(r, (struct slice){0}), 1);
 }
 
+static int publish_now(struct rig *r)
+{
+    struct op_send_entry entry = {.body = slice_text("now")};
+    const struct op_request publish = {.op = OP_PUBLISH,
+                                       .publish = {.topic = TOPIC, .entries = &entry, .count = 1}};
+
+    return rig_apply(r, &publish)->publish.results[0].error.status;
+}
+
+static void a_topic_without_a_subscriber_loses_nothing(void **state)
+{
+    struct rig *r = *state;
+    struct message_id undecided;
+
+    assert_int_equal(publish_now(r), HF_OK);
+    (void)timer(r, "dropped at level 10", 10);
+    pass(r, 11);
+    rig_cross(r, 11);
+    assert_int_equal(publish_now(r), HF_E_NO_SUBSCRIBER);
+    undecided = prepare(r);
+    assert_int_equal(decide(r, "t", undecided, DECISION_COMMIT)->error.status, HF_E_NO_SUBSCRIBER);
+    assert_int_equal(timer(r, "kept", 10).error.status, HF_OK);
+    pass(r, 11);
+    assert_int_equal(rig_fire_due(r), 0); /* The leader does not keep trying. */
+
+    subscribe(r, "q", false);
+    pass(r, 1);
+    assert_int_equal(rig_stats(r, "q")->ready, 1);
+    assert_int_equal(decide(r, "t", undecided, DECISION_COMMIT)->topic_decide.queues, 1);
+    assert_int_equal(publish_now(r), HF_OK);
+    assert_int_equal(rig_stats(r, "q")->ready, 3);
+}
+
+static void a_history_takes_the_timers_that_have_waited(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = TOPIC};
+
+    assert_int_equal(timer(r, "kept", 10).error.status, HF_OK);
+    pass(r, 11);
+    assert_int_equal(look(r, show)->topic_list.topics[0].scheduled, 1);
+    assert_int_equal(apply(r, (struct op_request){.op = OP_TOPIC_HISTORY, .topic_history.topic = TOPIC}),
+                     HF_OK);
+    pass(r, 1);
+    assert_int_equal(look(r, show)->topic_list.topics[0].history_messages, 1);
+    assert_int_equal(publish_now(r), HF_OK);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
 
 int main(void)
@@ -666,6 +714,8 @@ int main(void)
         T(limits_of_a_subscriber_reject_new_messages_but_not_held_ones),
         T(max_held_bounds_what_a_topic_holds),
         T(the_first_decision_counts),
+        rig_test_from(10, a_topic_without_a_subscriber_loses_nothing, setup, rig_teardown_sound),
+        T(a_history_takes_the_timers_that_have_waited),
         T(a_repeated_prepare_stores_one_message),
         T(checks_count_only_when_somebody_asks_and_never_drop),
         T(no_request_for_queues_reaches_held_messages),

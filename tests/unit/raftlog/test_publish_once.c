@@ -120,7 +120,9 @@ static void a_rejected_or_unrouted_publish_leaves_its_id_free(void **state)
     assert_int_equal(rig_stats(r, "a")->sent, 1);
 
     MUST(r, TOPIC_CREATE, topic_create, .topic = T("empty"));
-    assert_int_equal(publish(r, "empty", "d").queues, 0);
+    MUST(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = T("empty"), .queue = T("b"), .filter = T("other"));
+    assert_int_equal(publish(r, "empty", "d").error.status, HF_OK);
+    assert_int_equal(show(r, "empty")->unrouted, 1);
     subscribe(r, "empty", "a");
     assert_false(publish(r, "empty", "d").duplicate);
     assert_int_equal(rig_stats(r, "a")->sent, 2); /* Each topic has its own ids. */

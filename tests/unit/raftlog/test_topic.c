@@ -211,6 +211,9 @@ static void nobody_wants_it(void **state)
     struct op_publish_result *p;
 
     topic_with(r, "t", NULL, NULL, NULL);
+    assert_int_equal(publish(r, "t", "x", NULL)->error.status, HF_E_NO_SUBSCRIBER);
+    assert_int_equal(rig_create(r, "red"), HF_OK);
+    assert_int_equal(ask(r, OP_TOPIC_SUBSCRIBE, "t", "red", "red")->error.status, HF_OK);
     p = publish(r, "t", "x", NULL);
     assert_int_equal(p->error.status, HF_OK);
     assert_int_equal(p->queues, 0);

@@ -176,7 +176,7 @@ const subscriptions = (one) => [
   subscriptionTable(
     subscriptionsOf(one),
     "queue",
-    "No subscriptions. Published messages are dropped until a queue subscribes.",
+    "No subscriptions. Until a queue subscribes, publishes are rejected unless the topic has a history.",
   ),
 ];
 

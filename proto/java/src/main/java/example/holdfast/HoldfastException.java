@@ -79,6 +79,7 @@ public class HoldfastException extends RuntimeException {
             case FROZEN -> new Frozen(detail);
             case ALREADY_DECIDED -> new AlreadyDecided(detail);
             case FORCE_REQUIRED -> new ForceRequired(detail);
+            case NO_SUBSCRIBER -> new NoSubscriber(detail);
             case BUNDLE_ENDED -> new BundleEnded(detail);
             default -> new HoldfastException(status, detail);
         };
@@ -322,6 +323,12 @@ public class HoldfastException extends RuntimeException {
     public static final class ForceRequired extends HoldfastException {
         private static final long serialVersionUID = 1;
         ForceRequired(Wire.ErrorDetail detail) { super(Wire.Status.FORCE_REQUIRED, detail); }
+    }
+
+    /** The topic has no subscription and no history. */
+    public static final class NoSubscriber extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        NoSubscriber(Wire.ErrorDetail detail) { super(Wire.Status.NO_SUBSCRIBER, detail); }
     }
 
     /** The bundle has finished, or was cancelled or abandoned. */

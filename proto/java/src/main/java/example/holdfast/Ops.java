@@ -239,7 +239,8 @@ public final class Ops {
      * atomically. The copies have their own ids and share a topic_message_id. Size limits and idempotence are
      * as for SEND. If one queue rejects its copy, because it is full or the message is too large, the entry
      * fails for all queues and element names that queue, unless TOPIC_SKIP lets the topic skip it. Fails with
-     * NotFound if the topic does not exist. A topic without subscriptions accepts messages and discards them.
+     * NotFound if the topic does not exist. An entry fails with NoSubscriber if the topic has neither a
+     * subscription nor a history. One that matches no filter is discarded.
      */
     public Wire.PublishReply publish(Wire.PublishRequest request) {
         return caller.call(request);
@@ -634,7 +635,8 @@ public final class Ops {
      * Commit or roll back a prepared message. A commit gives a copy to each matching subscriber of this
      * moment, atomically, even if one is full or paused. The first decision counts, and is remembered for at
      * least five minutes: a repeat succeeds with already, and the opposite decision fails with AlreadyDecided
-     * and the outcome in gone. Any other id gives MessageNotFound.
+     * and the outcome in gone. Any other id gives MessageNotFound. If the topic has neither a subscription nor
+     * a history, a commit fails with NoSubscriber, and the message stays undecided.
      */
     public Wire.TopicDecideReply topicDecide(Wire.TopicDecideRequest request) {
         return caller.call(request);

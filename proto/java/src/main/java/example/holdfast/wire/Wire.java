@@ -180,6 +180,8 @@ public final class Wire {
         ALREADY_DECIDED(39, "AlreadyDecided"),
         /** The change would delete stored data. */
         FORCE_REQUIRED(40, "ForceRequired"),
+        /** The topic has no subscription and no history. */
+        NO_SUBSCRIBER(43, "NoSubscriber"),
         /** The bundle has finished, or was cancelled or abandoned. */
         BUNDLE_ENDED(48, "BundleEnded"),
         /** A value that this release does not know. */
@@ -236,6 +238,7 @@ public final class Wire {
                 case 38 -> FROZEN;
                 case 39 -> ALREADY_DECIDED;
                 case 40 -> FORCE_REQUIRED;
+                case 43 -> NO_SUBSCRIBER;
                 case 48 -> BUNDLE_ENDED;
                 default -> UNRECOGNIZED;
             };
