@@ -138,7 +138,7 @@ static const char *const examples[] = {
     "holdfast cluster thaw recurring",
     "holdfast cluster backup monday.backup",
     "holdfast cluster check-backup monday.backup",
-    "holdfast cluster restore monday.backup --data restored",
+    "holdfast cluster restore monday.backup --data rehearsal --paused --force",
     "holdfast archive run archive --keep 3d",
     "holdfast archive status archive --check",
     "holdfast archive verify archive",
