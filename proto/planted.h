@@ -127,6 +127,7 @@
     X(rollback_known_only_to_leader,                                                   \
       "a leader ignores a rollback that a follower has noticed")                       \
     X(contested_state_sent, "a node sends a state that another voter contradicts")     \
+    X(promotion_without_agreement, "a member is filled before the voters agree")       \
     X(contested_log_cut, "a node cuts its log while another voter contradicts it")     \
     X(unloadable_discards_at_once, "a node that cannot load its state does not wait")  \
     X(discard_right_after_refusal, "a leader permits a discard as it refuses a disk")  \

@@ -572,3 +572,8 @@ const struct membership *driver_membership(const struct driver *d)
 {
     return &d->membership;
 }
+
+uint64_t driver_membership_index(const struct driver *d)
+{
+    return core_committed_index(d->core);
+}

@@ -168,6 +168,7 @@ bool driver_peek(const struct driver *d, uint64_t index, struct slice *data);
  * leader may take itself out: it steps down when that is committed. Of two voters it
  * first hands leadership to the other one and says HF_E_CONFLICT. So it does when too
  * few of the voters that a change would leave have answered lately. */
+int driver_may_change_members(const struct driver *d); /* begins nothing */
 int driver_member_add(struct driver *d, uint64_t raft_id,
                       const char *address); /* as SPARE */
 int driver_member_promote(struct driver *d,
@@ -284,5 +285,7 @@ uint64_t driver_first_index(const struct driver *d);
 uint64_t driver_match(const struct driver *d,
                       uint64_t raft_id); /* leader only; 0 = unknown */
 const struct membership *driver_membership(const struct driver *d);
+/* The entry of the newest membership that is committed. */
+uint64_t driver_membership_index(const struct driver *d);
 
 #endif

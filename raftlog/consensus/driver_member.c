@@ -139,7 +139,7 @@ static bool has_live_majority(const struct driver *d, const struct membership *m
 }
 
 /* May this node change the membership now? */
-static int may_change(const struct driver *d)
+int driver_may_change_members(const struct driver *d)
 {
     if (d->failed) {
         return HF_E_IO;
@@ -173,7 +173,7 @@ static int change(struct driver *d, const struct membership *m)
 int driver_member_add(struct driver *d, uint64_t raft_id, const char *address)
 {
     struct membership m = d->membership;
-    int rc = may_change(d);
+    int rc = driver_may_change_members(d);
 
     if (rc == HF_OK) {
         rc = membership_add(&m, raft_id, address, MEMBER_SPARE);
@@ -195,7 +195,7 @@ static bool must_hand_over(struct driver *d, uint64_t raft_id)
 int driver_member_demote(struct driver *d, uint64_t raft_id)
 {
     struct membership m = d->membership;
-    int rc = may_change(d);
+    int rc = driver_may_change_members(d);
 
     if (rc == HF_OK && must_hand_over(d, raft_id)) {
         return HF_E_CONFLICT;
@@ -209,7 +209,7 @@ int driver_member_demote(struct driver *d, uint64_t raft_id)
 int driver_member_remove(struct driver *d, uint64_t raft_id)
 {
     struct membership m = d->membership;
-    int rc = may_change(d);
+    int rc = driver_may_change_members(d);
 
     if (rc == HF_OK && must_hand_over(d, raft_id)) {
         return HF_E_CONFLICT;
@@ -223,7 +223,7 @@ int driver_member_remove(struct driver *d, uint64_t raft_id)
 int driver_member_move(struct driver *d, uint64_t raft_id, const char *address)
 {
     struct membership m = d->membership;
-    int rc = may_change(d);
+    int rc = driver_may_change_members(d);
 
     if (rc == HF_OK) {
         rc = membership_set_address(&m, raft_id, address);
@@ -234,7 +234,7 @@ int driver_member_move(struct driver *d, uint64_t raft_id, const char *address)
 int driver_member_promote(struct driver *d, uint64_t raft_id)
 {
     const struct member *member = membership_find(&d->membership, raft_id);
-    int rc = may_change(d);
+    int rc = driver_may_change_members(d);
 
     if (rc != HF_OK) {
         return rc;

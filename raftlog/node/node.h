@@ -38,6 +38,7 @@
 #include "raftlog/node/halt/halt.h"
 #include "raftlog/node/health/pace.h"
 #include "raftlog/node/life.h"
+#include "raftlog/node/members/agreement.h"
 #include "raftlog/node/members/join.h"
 #include "raftlog/node/propose/linger.h"
 #include "raftlog/peer/peer.h"
@@ -346,6 +347,7 @@ struct raftlog {
 
     /* member.c */
     struct member_op op;
+    struct agreement agreement;
 
     /* member_watch.c */
     enum watch_mode watch_mode;

@@ -82,7 +82,7 @@ whole_test(whole_disasters_resumed full --disasters --from 11014 --seeds 1) # a 
 whole_test(whole_disasters_late_repair full --disasters --from 11662 --seeds 1) # the sound copy is on an absent node
 whole_test(whole_disasters_stops_in_turn full --disasters --from 1803148532 --seeds 1) # all nodes stop, but not at once
 whole_fresh(whole_disasters_fresh slow --disasters --seeds 500)
-whole_test(whole_guards full --guards --seeds 16) # each ambush twice
+whole_test(whole_guards full --guards --seeds 18) # each ambush twice
 whole_test(whole_sequences full --sequences 3)
 whole_test(whole_sequences_one_node full --sequences 3 --nodes 1)
 whole_test(whole_sequences_long slow --sequences 5)

@@ -167,6 +167,65 @@ static void return_after_a_long_dispute(struct fault *f)
     }
 }
 
+/* ---- damage that nothing has read: agreement_allows_promotion ---- */
+
+static void damage_index_unnoticed(unsigned host)
+{
+    const struct op_send_entry fields = {.dedup_id = slice_text("never repeated")};
+    struct caller caller;
+    struct sent sent;
+
+    cluster_caller(scene.cluster, &caller, "filler");
+    sent = queue_send(&caller, "repeats", "", 0, &fields);
+    caller_done(&caller);
+    scene.harms[host] = HARM_INDEX;
+    AWAIT(sent.status == HF_OK && damage_index(host, sent.id.low));
+}
+
+static bool votes(unsigned host)
+{
+    const struct member *m =
+        host_leader() == 0 ? NULL
+                           : roster_newest(driver_membership(host_log(host_leader())->driver), host);
+
+    return m != NULL && m->role == MEMBER_VOTER;
+}
+
+static void replace_disk(unsigned host)
+{
+    host_hold(host, true);
+    host_wipe(host);
+    host_hold(host, false);
+}
+
+/* One node has such damage when another loses its disk. The operator then removes the first. */
+static void lose_a_disk_beside_unnoticed_damage(struct fault *f)
+{
+    const struct cast c = cast_of(f);
+    const unsigned damaged = chance_is(&f->chance, 500) ? c.leader : c.victim;
+
+    ledger_pace(chance_is(&f->chance, 500) ? BUSY_PAUSE_MS : 0);
+    damage_index_unnoticed(damaged);
+    scene.harms[c.third] = HARM_LOST;
+    replace_disk(c.third);
+    probe_pause(VERDICT_MS);
+    if (votes(c.third)) {
+        violation(scene.verdict, "a new member votes, although the other two have different states");
+        return;
+    }
+    AWAIT(host_leader() != 0 && raftlog_problem(host_log(host_leader())) != NULL);
+    for (int i = 0; i < 10 && (votes(damaged) || host_leader() == 0); i++) {
+        host_remove_member(damaged);
+        probe_pause(1000);
+    }
+    AWAIT(votes(c.third));
+    replace_disk(damaged);
+    for (int i = 0; i < 30 && !votes(damaged); i++) {
+        host_restore_members();
+        probe_pause(1000);
+    }
+}
+
 /* ---- the leader counts on a voter that cannot help ---- */
 
 /* SETTLE_MS: the third node has stopped in the same moment, and its link still seems open. */
@@ -363,6 +422,10 @@ static const struct {
       .run = elect_before_the_permission_arrives},
      300,
      LONG_LOG_BYTES},
+    {{.text = "a lost disk beside unnoticed damage",
+      .run = lose_a_disk_beside_unnoticed_damage},
+     300,
+     SHORT_LOG_BYTES},
 };
 
 const struct kind *guards_draw(struct host_options *o)

@@ -221,6 +221,13 @@ void compare_doubt(struct raftlog *r)
     r->compare.doubt_pause_ms = DOUBT_PAUSE_MS;
 }
 
+void compare_call(struct raftlog *r)
+{
+    r->compare.called_ms = raftlog_now_ms(r) + CALL_NOTICE_MS;
+    compare_hear_call(r, r->compare.called_ms);
+    report_all(r);
+}
+
 /* A call comes to nothing if the others are down or busy, so it is repeated, ever more rarely. */
 static void call_if_due(struct raftlog *r)
 {
@@ -232,9 +239,7 @@ static void call_if_due(struct raftlog *r)
         return;
     }
     c->doubt_pause_ms *= c->called_ms != 0 ? 2 : 1;
-    c->called_ms = raftlog_now_ms(r) + CALL_NOTICE_MS;
-    compare_hear_call(r, c->called_ms);
-    report_all(r);
+    compare_call(r);
 }
 
 /* The time of the latest call, unless this node has answered it; else 0. */
@@ -248,9 +253,11 @@ void compare_hear_call(struct raftlog *r, int64_t called_ms)
     r->compare.latest_call_ms = MAX(r->compare.latest_call_ms, called_ms);
 }
 
+/* An entry that is not applied yet may be the one at which the others have taken their digests. */
 static void answer_call_if_idle(struct raftlog *r)
 {
-    if (open_call_ms(r) != 0 && raftlog_now_ms(r) - CALL_NOTICE_MS > open_call_ms(r)) {
+    if (open_call_ms(r) != 0 && raftlog_now_ms(r) - CALL_NOTICE_MS > open_call_ms(r) &&
+        r->driver != NULL && driver_readable(r->driver) == driver_last_index(r->driver)) {
         r->compare.answered_ms = open_call_ms(r);
         compare_verify(r);
     }

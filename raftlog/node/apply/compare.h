@@ -52,6 +52,8 @@ void compare_damaged(struct raftlog *r, const char *how);
 void compare_verify(struct raftlog *r);
 /* Call for comparisons until another voter has confirmed this state, or a majority refutes it. */
 void compare_doubt(struct raftlog *r);
+/* Call for one comparison: all nodes take a digest at the same entry, within about two seconds. */
+void compare_call(struct raftlog *r);
 void compare_hear_call(struct raftlog *r, int64_t called_ms);
 void compare_tick(struct raftlog *r);
 bool compare_busy(const struct raftlog *r);

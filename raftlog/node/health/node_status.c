@@ -156,6 +156,10 @@ const char *raftlog_problem(const struct raftlog *r)
         return "has come to another outcome than a peer, and no majority shows which state is "
                "damaged: see its log";
     }
+    if (agreement_is_split(r)) {
+        return "has another state than a peer, and fills no new member until you remove the one "
+               "that is damaged: see its log";
+    }
     if (id_set_count(&r->repair.lost) > 0) {
         return "has a damaged message of which no node has a sound copy: its log names the "
                "message; remove it with 'holdfast job cancel'";

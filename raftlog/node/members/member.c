@@ -253,6 +253,12 @@ static bool is_there(struct raftlog *r, const struct member *x)
             is_linked(r, x->raft_id));
 }
 
+/* No comparison is called for while a member is being filled. */
+static bool may_promote(struct raftlog *r)
+{
+    return driver_may_change_members(r->driver) == HF_OK && agreement_allows_promotion(r);
+}
+
 static void op_promote(struct raftlog *r)
 {
     const struct member *x = roster_newest(driver_membership(r->driver), r->op.node);
@@ -267,7 +273,7 @@ static void op_promote(struct raftlog *r)
     }
     /* A silent one would keep everything else from changing for a while, also the node's
      * next disk from coming in. */
-    if (is_there(r, x)) {
+    if (is_there(r, x) && may_promote(r)) {
         op_try(r, driver_member_promote(r->driver, x->raft_id));
     }
 }
@@ -374,7 +380,7 @@ static void reform(struct raftlog *r, int64_t now)
         move(r, &step.member);
         break;
     case REFORM_PROMOTE:
-        if (driver_member_promote(r->driver, step.member.raft_id) == HF_OK) {
+        if (may_promote(r) && driver_member_promote(r->driver, step.member.raft_id) == HF_OK) {
             node_note(r, RAFTLOG_INFO, "node %" PRIu64 " is catching up, and will then "
                                        "become a voter",
                       node);
