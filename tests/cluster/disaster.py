@@ -317,6 +317,7 @@ class Recover(Site):
         tool("queue pause q --mode both --reason repair")
         (before,) = rows("queue show q")
         recover = self.mistake("queue delete q --force")
+        tool("topic subscribe t dead --filter other")
         tool("publish t --lines", input="1\n2\n3\n")
         self.assertIn("recurring rules, because of --into: 1", tool(recover + " --into look").stdout)
         self.assertEqual((rows("recur list look"), len(rows("receive look"))), ([], 1))

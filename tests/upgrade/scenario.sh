@@ -236,8 +236,8 @@ if [ "$level" -ge 2 ]; then
     hf user limit shop --connections 50
     hf queue create newest --set max_messages=2 --set on_full=delete_oldest
     hf topic create alerts
-    hf publish alerts "to nobody"
     hf topic subscribe alerts red --filter red
+    hf publish alerts "to nobody"
     hf topic subscribe alerts after --fallback
     hf publish alerts "to the fallback" --tag green --delay 300d
     remoting=()

@@ -115,6 +115,7 @@ def make_calls(t: Context, client: Driver) -> Iterator[str]:
     t.cluster.call("TOPIC_CREATE", topic=topic)
     for name in "create", "ensure", "set":
         yield call(name, max_failures=SETTINGS["max_failures"], lease_ms=SETTINGS["lease"])
+    t.cluster.call("TOPIC_SUBSCRIBE", topic=topic, queue=t.queue, filter="none")
     yield call("stats")
     yield call("send", message=message("a"))
     full = message("full", **OPTIONS, key="key", delay_ms=60_000, retry_ms=5000, attributes=[["n", "int", "7"]])

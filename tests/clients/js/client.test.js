@@ -158,7 +158,8 @@ scenario("topics hold timers and prepared messages", {}, async (queue, { client 
   const attributes = { amount: 200 };
   await orders.create();
   await Promise.all([
-    orders.publish("unrouted", { attributes, delay: "1h" }), // must not share a request with the timers
+    // This publish must not share a request with the timers.
+    assert.rejects(orders.publish("unrouted", { attributes, delay: "1h" }), { status: "NoSubscriber" }),
     ...["moved", "cancelled"].map((key) => orders.publishWhenDue({ body: key, key, delay: "1h", attributes })),
   ]);
   const kept = await orders.prepare({ body: "kept", attributes });
