@@ -214,7 +214,7 @@ class Quick(unittest.TestCase):
             checked = until(lambda: s.back_up(s.nodes[2]), "a backup", interval=0.2)
             self.assertEqual(checked.returncode, 1)
             self.assertIn("holds 1 damaged message", checked.stderr)
-            restored = cli("cluster restore backup --data restored")
+            restored = cli("cluster restore backup --data restored --force")
             self.assertEqual(restored.returncode, 0, restored)
             self.assertIn("holds 1 damaged message", restored.stderr)
             loss = r"no node has a sound copy of message \d+ in queue \W*parts"

@@ -24,7 +24,7 @@ from steps import Page, Producer
 
 # isort: split
 from jobs import Jobs, tool
-from support import OPENER, PATIENCE, enter_temporary_folder, free_address, start_cluster, until
+from support import OPENER, PATIENCE, Gateway, enter_temporary_folder, free_address, start_cluster, until
 
 QUEUE, DEAD = "orders.fifo", "orders-dead.fifo"
 POISON = "3:0:0:fail"
@@ -149,7 +149,8 @@ def main() -> None:
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as server:
         try:
             until(lambda: is_listening(stand_in), "moto starts")
-            play(Broker(f"http://{stand_in}"), Broker(os.environ["GATEWAY"]))
+            with Gateway("--encrypted-disks") as gateway:  # The old queues are encrypted, as at Amazon.
+                play(Broker(f"http://{stand_in}"), Broker(f"http://{gateway.address}"))
         finally:
             server.kill()
 
