@@ -2133,6 +2133,9 @@ struct op_node_status_reply {
      * rest of a sentence that begins with the node; empty or absent = there is no
      * such reason */
     struct slice problem;
+    /* a count of the milliseconds that running nodes have seen pass, as of the last
+     * applied entry. Only the difference between two such counts has a meaning */
+    int64_t seen_time;
 };
 
 struct op_auth_reply {

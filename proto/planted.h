@@ -82,6 +82,7 @@
     X(session_forgotten_early, "a producer session that is in use is forgotten")       \
     X(ack_forgotten_early, "an ack is forgotten within a minute")                      \
     X(bundle_ends_early, "a bundle is abandoned or forgotten a minute early")          \
+    X(gap_prunes_archive, "an archive is pruned for time that no node has seen pass")  \
     X(archive_loses_needed_log,                                                        \
       "an archive removes the log file that continues its base")                       \
     X(floor_too_high, "the store forgets younger ids together with the oldest")        \

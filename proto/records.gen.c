@@ -4209,6 +4209,10 @@ static const struct field op_node_status_reply_fields[] = {
      .offset = offsetof(struct op_node_status_reply, problem),
      .high = LIMIT_FRAME_BYTES,
      .meaning = "why `cluster status --check` should fail although this node serves, as the rest of a sentence that begins with the node; empty or absent = there is no such reason"},
+    {.number = FIELD_SEEN_TIME, .kind = KIND_I64,
+     .offset = offsetof(struct op_node_status_reply, seen_time), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "a count of the milliseconds that [running nodes have seen pass](semantics.md#clocks), as of the last applied entry. Only the difference between two such counts has a meaning"},
 };
 
 static uint64_t op_node_status_reply_present(const void *base)
@@ -4252,7 +4256,8 @@ static uint64_t op_node_status_reply_present(const void *base)
            (uint64_t)(r->failed_entry != 0) << 33 |
            (uint64_t)(r->failed_command != 0) << 34 |
            (uint64_t)(r->advice.data != NULL) << 35 |
-           (uint64_t)(r->problem.data != NULL) << 36;
+           (uint64_t)(r->problem.data != NULL) << 36 |
+           (uint64_t)(r->seen_time != 0) << 37;
 }
 
 static const struct field op_auth_reply_fields[] = {

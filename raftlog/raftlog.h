@@ -229,6 +229,7 @@ struct raftlog_status {
     uint32_t in_flight;
     uint32_t level;         /* of the cluster, in the state applied here; 0 = no state */
     uint32_t level_highest; /* that this program knows */
+    int64_t seen_ms;        /* seen_time_now of that state */
     int64_t quorum_age_ms;
     enum condition condition; /* of this node */
     int64_t sync_wait_ms, apply_wait_ms, cpu_wait_ms, link_wait_ms; /* see pace_rule.h */
@@ -271,6 +272,7 @@ struct raftlog_backup {
     uint64_t digest;
     uint64_t stream_bytes;
     int64_t cluster_ms; /* the cluster's date when it was taken */
+    int64_t seen_ms;    /* seen_time_now of its state */
     uint32_t trees;     /* of the store, that the writer knew */
     char cluster[RAFTLOG_CLUSTER_NAME];
     /* The messages that fail their checksums. Only a restore or a check counts them. */

@@ -50,6 +50,7 @@ static enum archive_fault look_base(struct archive_catalog *c, struct archive_fi
         label.cluster_ms != f->time_ms) {
         return ARCHIVE_FOREIGN;
     }
+    f->seen_ms = label.seen_ms;
     return label.stream_bytes == f->bytes - BACKUP_HEADER_BYTES - BACKUP_END_BYTES
                ? ARCHIVE_SOUND
                : ARCHIVE_TRUNCATED;

@@ -25,6 +25,7 @@ struct archive_file {
     uint64_t bytes;
     uint64_t first;  /* The index of a base, or of the first entry of a log file. */
     int64_t time_ms; /* When a base was taken, or up to when a log file is complete. */
+    int64_t seen_ms; /* The seen time of a sound base: see retention.h. */
     struct archive_position
         end; /* Of a log file. With a fault, only the index is known. */
     bool has_header;

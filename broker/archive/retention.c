@@ -59,7 +59,7 @@ static bool verification_failed(const struct archive_catalog *c)
            note[VERIFIED_FAILED] != 0;
 }
 
-int archive_retire(const struct archive_catalog *c, int64_t horizon_ms,
+int archive_retire(const struct archive_catalog *c, struct archive_horizon horizon,
                    const uint64_t *copied, struct archive_error *error)
 {
     const struct archive_file *kept = NULL;
@@ -69,7 +69,8 @@ int archive_retire(const struct archive_catalog *c, int64_t horizon_ms,
     for (size_t i = 0; i < c->base_count; i++) {
         const struct archive_file *f = &c->bases[i];
 
-        if (f->fault == ARCHIVE_SOUND && f->time_ms <= horizon_ms &&
+        if (f->fault == ARCHIVE_SOUND && f->time_ms <= horizon.date_ms &&
+            (f->seen_ms <= horizon.seen_ms || PLANTED(gap_prunes_archive)) &&
             (copied == NULL || archive_is_copied(f, copied))) {
             previous = kept;
             kept = f;

@@ -36,6 +36,9 @@ static void backup_encode(const struct raftlog_backup *b,
     bytes_put_u16(out + 58, (uint16_t)b->trees);
     out[64] = (uint8_t)len;
     memcpy(out + 65, b->cluster, len);
+    if (b->level >= LEVEL_SEEN_TIME) {
+        bytes_put_i64(out + BACKUP_SEEN_AT, b->seen_ms);
+    }
     bytes_put_u32(out + BACKUP_CRC_AT, crc32c(0, out, BACKUP_CRC_AT));
 }
 
@@ -68,6 +71,7 @@ static int backup_decode(const uint8_t header[BACKUP_HEADER_BYTES],
         .digest = bytes_get_u64(header + 40),
         .stream_bytes = label.stream_bytes,
         .cluster_ms = label.cluster_ms,
+        .seen_ms = label.seen_ms,
         .trees = bytes_get_u16(header + 58),
     };
     memcpy(out->cluster, header + 65, header[64]);

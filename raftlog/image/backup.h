@@ -10,6 +10,8 @@
  *      56  u16  node that wrote it   58  u16  trees   60  u32  reserved, zero
  *      64  u8   length of the cluster's name, then the name
  *     129       reserved, zero
+ *     136  i64  seen time of the state (machine/seen_time.h); 0 below level 11
+ *     144       reserved, zero
  *     252  u32  CRC-32C of the 252 bytes before
  *     stream    stream.c draws it; it has checksums and a trailer of its own
  *     end, 16 bytes
@@ -39,7 +41,7 @@
     "damaged"
 
 /* Any thread: write the whole file to fd, which is empty. Of `b` cluster_id, cluster,
- * node and cluster_ms are given; the rest is filled. As export_run. */
+ * node, cluster_ms and seen_ms are given; the rest is filled. As export_run. */
 int backup_write(struct export *e, int fd, struct raftlog_backup *b,
                  const atomic_bool *stop);
 

@@ -223,6 +223,24 @@ class Jumped(Ahead):
         local_cluster("start-node", "1")
         self.expect_everything()
 
+    def test_an_archive_outlasts_two_jumps(self) -> None:
+        self.store_what_ages(BUILD)
+        archiver = self.archiver()
+        archiver.catch_up()
+        before = cluster_ms()
+        tool("queue purge kept")
+        for jump in 1, 2:
+            local_cluster("term", "1")
+            set_clocks(jump * 10 * 24)
+            local_cluster("start-node", "1")
+            archiver.wait_for(lambda status, jump=jump: status["bases"] > jump, "it takes a base")
+        correct_clocks()
+        archiver.catch_up()
+        archiver.stop()
+        self.archiver().catch_up()  # A start prunes at once.
+        tool("archive recover archive --queue kept --until", rfc3339(before))
+        self.assertIn("waits", [message["body"] for message in rows("peek kept")])
+
     def test_a_month_old_backup_has_all_its_messages(self) -> None:
         release = os.environ.get("HOLDFAST_RELEASE")
         self.store_what_ages(BUILD / "released" / release if release else BUILD)

@@ -69,6 +69,8 @@ int archiver_ask_leader(struct archiver *a, struct hf_error *error)
     }
     status = &answer->reply.node_status;
     v.cluster_id = status->cluster_id;
+    /* A leader of the last release does not count seen time. */
+    v.seen_ms = status->seen_time != 0 ? status->seen_time : v.position.cluster_ms;
     (void)snprintf(v.origin.name, sizeof v.origin.name, "%.*s",
                    (int)status->cluster.len,
                    status->cluster.len > 0 ? (const char *)status->cluster.data : "");

@@ -299,7 +299,7 @@ static int retire_folder(struct archiver *a, struct copy *c)
 {
     (void)archive_note_read(c->catalog.folder_fd, ARCHIVE_COPIED, c->copied,
                             COPIED_NUMBERS);
-    return archive_retire(&c->catalog, a->view.position.cluster_ms - a->keep_ms,
+    return archive_retire(&c->catalog, archiver_horizon(a),
                           a->on_close != NULL ? c->copied : NULL, &a->error);
 }
 

@@ -5,6 +5,7 @@
 #include "proto/client/client.h" /* before holdfast.h, which then takes its statuses */
 
 #include "broker/archive/folders.h"
+#include "broker/archive/retention.h"
 #include "broker/archive/writer.h"
 #include "broker/tool/tool_command.h"
 #include "proto/bytes.h"
@@ -20,6 +21,7 @@
 /* What the leader has said about its cluster. */
 struct archiver_view {
     struct op_stamp position;
+    int64_t seen_ms; /* See archive_horizon. */
     uint64_t cluster_id;
     struct archive_origin origin;
     int nodes
@@ -80,6 +82,12 @@ struct archiver {
 static inline bool archiver_has_base(const struct archiver *a)
 {
     return a->base.first != 0 && a->base.first + 1 >= a->writer.chain_first;
+}
+
+static inline struct archive_horizon archiver_horizon(const struct archiver *a)
+{
+    return (struct archive_horizon){.date_ms = a->view.position.cluster_ms - a->keep_ms,
+                                    .seen_ms = a->view.seen_ms - a->keep_ms};
 }
 
 /* For the name of a folder; never 0. */

@@ -6894,6 +6894,9 @@ type NodeStatusReply struct {
 	// Problem: why cluster status --check should fail although this node serves, as the rest of a sentence that
 	// begins with the node; empty or absent = there is no such reason.
 	Problem string
+	// SeenTime: a count of the milliseconds that running nodes have seen pass, as of the last applied entry. Only
+	// the difference between two such counts has a meaning.
+	SeenTime int64
 }
 
 func (r *NodeStatusReply) encode(e *encoder) {
@@ -7046,6 +7049,10 @@ func (r *NodeStatusReply) encode(e *encoder) {
 		e.field(&m, 668)
 		e.text(r.Problem)
 	}
+	if r.SeenTime != 0 {
+		e.field(&m, 540)
+		e.int(r.SeenTime)
+	}
 	e.endRecord(m)
 }
 
@@ -7126,6 +7133,8 @@ func (r *NodeStatusReply) decode(d *decoder) {
 			r.Advice = d.text()
 		case 668:
 			r.Problem = d.text()
+		case 540:
+			r.SeenTime = d.int()
 		default:
 			d.skip()
 		}

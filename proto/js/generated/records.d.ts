@@ -1789,6 +1789,11 @@ export interface NodeStatusReply {
    * the node; empty or absent = there is no such reason
    */
   problem: string;
+  /**
+   * a count of the milliseconds that running nodes have seen pass, as of the last applied entry. Only the
+   * difference between two such counts has a meaning
+   */
+  seenTime: number;
 }
 
 export interface ConnectionUse {

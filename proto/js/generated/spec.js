@@ -1220,6 +1220,7 @@ const nodeStatusReplyRecord = {
   failedCommand: { number: 662, type: "uint" },
   advice: { number: 663, type: "text" },
   problem: { number: 668, type: "text" },
+  seenTime: { number: 540, type: "int" },
   [BLANK]: () => ({
     node: 0,
     leader: "",
@@ -1258,6 +1259,7 @@ const nodeStatusReplyRecord = {
     failedCommand: 0,
     advice: "",
     problem: "",
+    seenTime: 0,
   }),
 };
 

@@ -475,6 +475,7 @@ class Field:
     DEAD: Final = 499
     DEAD_HELD: Final = 500
     FORMER_DEAD_LETTER: Final = 530
+    SEEN_TIME: Final = 540
     BACKOFF: Final = 550
     LAST_TRY: Final = 551
     ISOLATE: Final = 552

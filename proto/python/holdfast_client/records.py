@@ -930,6 +930,9 @@ class NodeStatusReply:
     problem: str
     """why `cluster status --check` should fail although this node serves, as the rest of a sentence that begins with
     the node; empty or absent = there is no such reason"""
+    seen_time: int
+    """a count of the milliseconds that running nodes have seen pass, as of the last applied entry. Only the difference
+    between two such counts has a meaning"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -971,6 +974,7 @@ class NodeStatusReply:
             failed_command=fields.get(662, 0),
             advice=fields.get(663, ""),
             problem=fields.get(668, ""),
+            seen_time=fields.get(540, 0),
         )
 
 

@@ -186,6 +186,7 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->state = state_name(r);
     out->applied = r->machine == NULL ? 0 : machine_applied(r->machine);
     out->store_bytes = r->machine == NULL ? 0 : machine_store_bytes(r->machine);
+    out->seen_ms = r->machine == NULL ? 0 : seen_time_now(r->machine);
     out->digest_index = r->compare.index;
     out->digest = r->compare.value;
     out->disk_free_bytes = r->space.facts.free_bytes;

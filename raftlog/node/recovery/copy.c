@@ -159,6 +159,7 @@ static int export_begin(struct raftlog_copy *c)
         c->about.index = export_index(c->export);
         c->about.term = export_term(c->export);
         c->about.cluster_ms = raftlog_now_ms(c->node) - raftlog_date_offset_ms(c->node);
+        c->about.seen_ms = seen_time_now(c->node->machine);
         repair_begin_check(c->node, &c->check);
         export_use_check(c->export, &c->check);
         copy_run(c, export_work, export_after);

@@ -34,7 +34,7 @@ static void create(struct archive_file *f, const char *kind, size_t number)
         close(openat(catalog.folder_fd, f->name, O_WRONLY | O_CREAT, 0600)), 0);
 }
 
-/* The time of an entry is its index. Returns the last one. */
+/* The date and the seen time of an entry are its index. Returns the last one. */
 static uint64_t draw_archive(void)
 {
     uint64_t last = 0;
@@ -55,7 +55,8 @@ static uint64_t draw_archive(void)
                                    .fault =
                                        below(4) == 0 ? ARCHIVE_DAMAGED : ARCHIVE_SOUND,
                                    .first = index,
-                                   .time_ms = (int64_t)index};
+                                   .time_ms = (int64_t)index,
+                                   .seen_ms = (int64_t)index};
         create(f, "base", catalog.base_count++);
     }
     return last;
@@ -97,6 +98,10 @@ static bool prune_one_archive(void)
 {
     const uint64_t last = draw_archive();
     const uint64_t horizon = below(last + 1);
+    /* Either measure may be ahead: the date after a jump, and seen time if bases of an old level have an offset. */
+    const uint64_t wrong = below(3);
+    const struct archive_horizon given = {.date_ms = (int64_t)(wrong == 0 ? last : horizon),
+                                          .seen_ms = (int64_t)(wrong == 1 ? last : horizon)};
     const uint64_t verified[VERIFIED_NUMBERS] = {[VERIFIED_FAILED] = below(4) == 0};
     const uint64_t note[COPIED_NUMBERS] = {
         [COPIED_LOG_FIRST] = below(last + 2), [COPIED_BASE_INDEX] = below(last + 2)};
@@ -111,7 +116,7 @@ static bool prune_one_archive(void)
     }
     assert_true(archive_note_write(catalog.folder_fd, ARCHIVE_VERIFIED, verified,
                                    VERIFIED_NUMBERS));
-    assert_int_equal(archive_retire(&catalog, (int64_t)horizon, copied, &error), HF_OK);
+    assert_int_equal(archive_retire(&catalog, given, copied, &error), HF_OK);
     for (uint64_t index = horizon; index <= last; index++) {
         assert_true(ways_to_restore(index) >=
                     (before[index] < needed ? before[index] : needed));

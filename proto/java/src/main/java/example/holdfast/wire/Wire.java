@@ -8245,11 +8245,20 @@ public final class Wire {
         public String problem() { return problem == null ? "" : problem; }
         public NodeStatusReply problem(String value) { problem = value; return this; }
 
+        Long seenTime;
+        /**
+         * A count of the milliseconds that running nodes have seen pass, as of the last applied entry. Only the
+         * difference between two such counts has a meaning.
+         */
+        public long seenTime() { return seenTime == null ? 0 : seenTime; }
+        public NodeStatusReply seenTime(long value) { seenTime = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {node, leader, leaderId, term, cluster, program, nodeState, applied, commit,
                 lastIndex, firstIndex, digestIndex, digest, clusterMs, members, clusterId, diskFree, diskLow,
                 refillBytes, refillTotal, refillRate, refillSeconds, level, levelHighest, startedAt, memory, count,
-                files, limit, samples, bytes, archivedAt, failure, failedEntry, failedCommand, advice, problem});
+                files, limit, samples, bytes, archivedAt, failure, failedEntry, failedCommand, advice, problem,
+                seenTime});
             out.unsigned(35, node);
             out.text(54, leader);
             out.unsigned(55, leaderId);
@@ -8287,6 +8296,7 @@ public final class Wire {
             out.unsigned(662, failedCommand);
             out.text(663, advice);
             out.text(668, problem);
+            out.signed(540, seenTime);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8328,6 +8338,7 @@ public final class Wire {
                 case 662 -> failedCommand = in.unsigned();
                 case 663 -> advice = in.text();
                 case 668 -> problem = in.text();
+                case 540 -> seenTime = in.signed();
                 default -> in.skip();
             }
         }
