@@ -557,6 +557,11 @@ HF_API int hf_topic_subscribe_where(struct hf_client *client, const char *topic,
                                     const char *queue, const char *filter,
                                     const char *where, int fallback, int *existed,
                                     struct hf_error *error);
+/* The same. With HF_FORCE in `flags`, a filter such as "order.*" is accepted, and read as one tag. */
+HF_API int hf_topic_subscribe_with(struct hf_client *client, const char *topic,
+                                   const char *queue, const char *filter, const char *where,
+                                   int fallback, unsigned flags, int *existed,
+                                   struct hf_error *error);
 HF_API int hf_topic_unsubscribe(struct hf_client *client, const char *topic,
                                 const char *queue, struct hf_error *error);
 /* Set labels of a topic, or of the subscription of a queue (else NULL): texts that mean

@@ -1258,6 +1258,9 @@ struct op_topic_subscribe {
     /* for gateways: fail with PushTargetChanged unless the queue's push target has
      * this version; absent = any */
     uint64_t version;
+    /* accept a new `filter` that looks like a wildcard, a comparison or a list in
+     * another syntax, and read it as one tag */
+    bool force;
 };
 
 struct op_topic_unsubscribe {

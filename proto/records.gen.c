@@ -1872,6 +1872,10 @@ static const struct field op_topic_subscribe_fields[] = {
      .flags = FIELD_ANY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_subscribe, version),
      .meaning = "for gateways: fail with PushTargetChanged unless the queue's push target has this version; absent = any"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_topic_subscribe, force), .high = 1,
+     .meaning = "accept a new `filter` that looks like a wildcard, a comparison or a list in another syntax, and read it as one tag"},
 };
 
 static uint64_t op_topic_subscribe_present(const void *base)
@@ -1891,7 +1895,8 @@ static uint64_t op_topic_subscribe_present(const void *base)
            (uint64_t)(r->reserve) << 9 |
            (uint64_t)(r->history) << 10 |
            (uint64_t)(r->from_first) << 11 |
-           (uint64_t)(r->version != 0) << 12;
+           (uint64_t)(r->version != 0) << 12 |
+           (uint64_t)(r->force) << 13;
 }
 
 static const struct field op_topic_unsubscribe_fields[] = {

@@ -30,7 +30,7 @@ static bool send_request(struct definitions *d, const struct change *c, json_t *
     json_t *fields = definitions_keep(d, json_copy(json_array_get(request, 1)));
 
     if (d->force && (op == OP_QUEUE_SET || op == OP_POLICY_SET || op == OP_TOPIC_SET ||
-                     op == OP_TOPIC_HISTORY)) {
+                     op == OP_TOPIC_HISTORY || op == OP_TOPIC_SUBSCRIBE)) {
         json_object_set_new(fields, "force", json_true());
     }
     for (;;) {

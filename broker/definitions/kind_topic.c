@@ -1,5 +1,5 @@
 /* kind_topic.c: topics and their subscriptions in a file of definitions. */
-#include "broker/base/format_filter.h"
+#include "raftlog/rules/filter_doubt.h"
 #include "broker/base/invisible.h"
 #include "broker/base/units.h"
 #include "broker/definitions/labels.h"
@@ -412,20 +412,20 @@ static void finish_subscriptions(struct definitions *d)
     }
 }
 
-/* A tag may have any characters, so the nodes accept these filters, which match nothing
- * that their author meant. */
+/* A tag may have any characters, so these filters are valid, but match nothing that their author
+ * meant. The nodes would reject the second kind only after other changes were made. */
 static void check_filter(struct definitions *d, const struct object *o,
                          const char *filter)
 {
-    const char *warning = format_filter_warning(filter);
+    const char *doubt = filter_doubt(filter);
 
     if (invisible_inside(filter) && !d->force) {
         object_problem(
             d, o, "filter",
             "the filter has a no-break space or an invisible character: remove it, "
             "or add --force if it belongs to the tag");
-    } else if (warning != NULL) {
-        definitions_warn(d, "subscription %s: %s", o->id, warning);
+    } else if (doubt != NULL && !d->force) {
+        object_problem(d, o, "filter", "%s; if you do mean that tag, add --force", doubt);
     }
 }
 

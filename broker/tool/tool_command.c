@@ -758,6 +758,7 @@ static const struct tool_flag topic_subscribe_flags[] = {
                               "|| b' (all messages at first)"},
     {"where", "EXPR", false,
      "only messages whose attributes match, such as \"region = 'eu' AND amount > 100\""},
+    {"force", NULL, false, "accept a filter such as 'order.*', and read it as one tag"},
     {NULL, NULL, false, NULL},
 };
 

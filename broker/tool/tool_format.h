@@ -3,7 +3,7 @@
 #ifndef HF_BROKER_TOOL_FORMAT_H
 #define HF_BROKER_TOOL_FORMAT_H
 
-#include "broker/base/format_filter.h"
+#include "raftlog/rules/filter_doubt.h"
 #include "broker/base/format_time.h"
 #include "proto/holdfast.h"
 

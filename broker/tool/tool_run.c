@@ -316,11 +316,11 @@ bool tool_flag_filter(struct tool *t, const char *name, const char **filter)
     const char *warning;
 
     *filter = tool_flag(t, name);
-    warning = *filter != NULL ? format_filter_warning(*filter) : NULL;
+    warning = *filter != NULL ? filter_doubt(*filter) : NULL;
     if (warning == NULL) {
         return true;
     }
-    if (!format_filter_slips(*filter)) {
+    if (!filter_has_wrong_operator(*filter)) {
         format_print(stderr, "warning: --%s '%s': %s\n", name, *filter, warning);
         return true;
     }

@@ -58,15 +58,14 @@ int tool_topic_subscribe(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
     struct hf_error error;
-    const char *filter;
     int existed = 0;
 
-    if (!tool_flag_filter(t, "filter", &filter) || client == NULL) {
+    if (client == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_topic_subscribe_where(client, t->words[0], t->words[1], filter,
-                                 tool_flag(t, "where"), tool_flag(t, "fallback") != NULL,
-                                 &existed, &error) != HF_OK) {
+    if (hf_topic_subscribe_with(client, t->words[0], t->words[1], tool_flag(t, "filter"),
+                                tool_flag(t, "where"), tool_flag(t, "fallback") != NULL,
+                                tool_change_flags(t), &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     return done(t, existed ? "subscribed, the filters that you named are replaced" : "subscribed");

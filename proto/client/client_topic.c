@@ -53,9 +53,9 @@ static int run(struct hf_client *c, struct client_call *call, int *existed,
     return rc;
 }
 
-static int subscribe(struct hf_client *c, const char *topic, const char *queue,
-                     const char *filter, const char *where, bool fallback, int *existed,
-                     struct hf_error *error)
+int hf_topic_subscribe_with(struct hf_client *c, const char *topic, const char *queue,
+                            const char *filter, const char *where, int fallback,
+                            unsigned flags, int *existed, struct hf_error *error)
 {
     struct client_call *call;
     int rc = client_check_name(queue, error);
@@ -68,7 +68,8 @@ static int subscribe(struct hf_client *c, const char *topic, const char *queue,
     }
     call->request.topic_subscribe.topic = slice_text(topic);
     call->request.topic_subscribe.queue = slice_text(queue);
-    call->request.topic_subscribe.fallback = fallback;
+    call->request.topic_subscribe.fallback = fallback != 0;
+    call->request.topic_subscribe.force = (flags & HF_FORCE) != 0;
     if (filter != NULL) {
         call->request.topic_subscribe.filter = slice_text(filter);
     }
@@ -86,20 +87,20 @@ int hf_topic_create(struct hf_client *c, const char *topic, int *existed, struct
 int hf_topic_subscribe(struct hf_client *c, const char *topic, const char *queue,
                        const char *filter, int *existed, struct hf_error *error)
 {
-    return subscribe(c, topic, queue, filter, NULL, false, existed, error);
+    return hf_topic_subscribe_with(c, topic, queue, filter, NULL, 0, 0, existed, error);
 }
 
 int hf_topic_subscribe_fallback(struct hf_client *c, const char *topic, const char *queue,
                                 const char *filter, int *existed, struct hf_error *error)
 {
-    return subscribe(c, topic, queue, filter, NULL, true, existed, error);
+    return hf_topic_subscribe_with(c, topic, queue, filter, NULL, 1, 0, existed, error);
 }
 
 int hf_topic_subscribe_where(struct hf_client *c, const char *topic, const char *queue,
                              const char *filter, const char *where, int fallback,
                              int *existed, struct hf_error *error)
 {
-    return subscribe(c, topic, queue, filter, where, fallback != 0, existed, error);
+    return hf_topic_subscribe_with(c, topic, queue, filter, where, fallback, 0, existed, error);
 }
 
 int hf_topic_label(struct hf_client *c, const char *topic, const char *queue,

@@ -519,7 +519,7 @@ class Permissions(Case):
 
 
 class Input(Case):
-    def test_a_filter_in_another_syntax_gets_a_warning(self):
+    def test_a_filter_in_another_syntax_needs_force(self):
         for text, said in (
             *((text, "no wildcards") for text in ("order.*", "paid || *.eu", "order.#")),
             *((text, "one tag") for text in ("paid OR refunded", "a and b", "NOT paid", "paid,refunded")),
@@ -527,9 +527,15 @@ class Input(Case):
         ):
             with self.subTest(text):
                 topic = {"name": "t", "subscriptions": [{"queue": "q", "filter": text}]}
-                applied = apply({"queues": [queue("q")], "topics": [topic]})
-                for done in (applied, tool("topic subscribe t q --filter", text)):
-                    self.assertRegex(done.stderr, f"^warning: .*{said}" if said else "^$")
+                file = {"queues": [queue("q")], "topics": [topic]}
+                apply({"queues": [queue("q")], "topics": [{"name": "t"}]})
+                if said:
+                    self.rejects(file, said)
+                    self.assertIn(said, tool("topic subscribe t q --filter", text, code=1).stderr)
+                    self.assertEqual(apply(file, "--force").stderr, "")
+                # A program that subscribes again at each start goes on working with its stored filter.
+                self.assertEqual(tool("topic subscribe t q --filter", text).stderr, "")
+                tool("topic subscribe t q --force --filter", f"{text} || a|b")
 
     def test_each_mistake_is_named_with_its_line(self):
         def subscribed(**given):

@@ -755,6 +755,7 @@ static void draw_consent(const struct episode *e, struct op_request *q)
         q->policy_set.has_max_total_bytes = e->model.level >= 7 && dice % 7 < 3;
         break;
     case OP_TOPIC_SUBSCRIBE:
+        q->topic_subscribe.force = force;
         if (e->model.level >= 11 && q->topic_subscribe.where.data == NULL && dice % 3 == 0) {
             q->topic_subscribe.where = slice_text("*");
         }

@@ -68,6 +68,7 @@
     {OP_TOPIC_SUBSCRIBE, 353, "history", ""}, \
     {OP_TOPIC_SUBSCRIBE, 952, "from_first", ""}, \
     {OP_TOPIC_SUBSCRIBE, 64, "version={}", ""}, \
+    {OP_TOPIC_SUBSCRIBE, 34, "force", ""}, \
     {OP_TOPIC_SUBSCRIBE, 230, "labels.{}", ""}, \
     {OP_TOPIC_UNSUBSCRIBE, 1, "{}", ""}, \
     {OP_REDRIVE_START, 145, "{}", ""}, \

@@ -187,6 +187,7 @@ func (s *Server) recreateTopic(name string) {
 	for _, sub := range old.Subscriptions {
 		_, err = ops.TopicSubscribe(ctx, wire.TopicSubscribeRequest{
 			Topic: name, Queue: sub.Queue, Filter: sub.Filter, Where: sub.Where, Fallback: sub.Fallback, Labels: sub.Labels,
+			Force: true,
 		})
 		s.check(err)
 	}

@@ -2987,6 +2987,9 @@ type TopicSubscribeRequest struct {
 	// Version: for gateways: fail with PushTargetChanged unless the queue's push target has this version; absent =
 	// any.
 	Version uint64
+	// Force: accept a new filter that looks like a wildcard, a comparison or a list in another syntax, and read it
+	// as one tag.
+	Force bool
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -3039,6 +3042,10 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 64)
 		e.uint(r.Version)
 	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
 	e.endRecord(m)
 }
 
@@ -3071,6 +3078,8 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.FromFirst = d.bool()
 		case 64:
 			r.Version = d.uint()
+		case 34:
+			r.Force = d.bool()
 		default:
 			d.skip()
 		}

@@ -794,6 +794,11 @@ export interface TopicSubscribeInput {
   fromFirst?: boolean;
   /** for gateways: fail with PushTargetChanged unless the queue's push target has this version; absent = any */
   version?: number | bigint;
+  /**
+   * accept a new `filter` that looks like a wildcard, a comparison or a list in another syntax, and read it as one
+   * tag
+   */
+  force?: boolean;
 }
 
 export interface TopicUnsubscribeInput {

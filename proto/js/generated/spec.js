@@ -531,6 +531,7 @@ const topicSubscribeRecord = {
   history: { number: 353, type: "bool" },
   fromFirst: { number: 952, type: "bool" },
   version: { number: 64, type: "uint" },
+  force: { number: 34, type: "bool" },
 };
 
 /** @type {Table} */

@@ -149,7 +149,7 @@ class Resetter {
     }
     for (const { queue, filter, where, fallback, labels } of old.subscriptions) {
       const filters = { filter: filter || undefined, where: where || undefined };
-      await ops.topicSubscribe({ topic, queue, ...filters, fallback, labels });
+      await ops.topicSubscribe({ topic, queue, ...filters, fallback, labels, force: true });
     }
   }
 }

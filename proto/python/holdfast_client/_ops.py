@@ -1038,6 +1038,7 @@ def topic_subscribe(
     history: bool | None = None,
     from_first: bool | None = None,
     version: int | None = None,
+    force: bool | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
     Subscribing again replaces those that it names, and `*` removes one. A topic has at most 1024 subscriptions, of
@@ -1067,6 +1068,8 @@ def topic_subscribe(
         fields[952] = from_first
     if version is not None:
         fields[64] = version
+    if force is not None:
+        fields[34] = force
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 

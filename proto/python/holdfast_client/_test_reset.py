@@ -103,5 +103,6 @@ class Resetter:
                 filter=old.filter or None,
                 where=old.where or None,
                 fallback=old.fallback or None,
+                force=True,
                 labels=old.labels or None,
             )

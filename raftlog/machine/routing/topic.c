@@ -8,6 +8,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/filter.h"
+#include "raftlog/rules/filter_doubt.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/rules/keeping.h"
@@ -18,9 +19,11 @@
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/topic_history.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-/* From this level on, a filter that a request omits stays, and a bare word in `where` is rejected. */
+/* From this level on, a filter that a request omits stays, and one that is probably a mistake is
+ * rejected. */
 #define LEVEL_FILTERS_KEPT 11U
 
 #define FALLBACK    "||"
@@ -570,6 +573,27 @@ static struct op_topic_subscribe with_kept_filters(struct machine *m,
     return whole;
 }
 
+/* A subscription with such a filter would drop every message, and no producer would notice. */
+static int check_filter_doubt(struct machine *m, const struct op_topic_subscribe *op,
+                              struct op_error *error)
+{
+    const struct op_topic_subscribe unnamed = {.topic = op->topic, .queue = op->queue};
+    char filter[LIMIT_FILTER + 1];
+    const char *doubt;
+
+    if (m->level < LEVEL_FILTERS_KEPT || op->force || op->filter.len == 0) {
+        return HF_OK;
+    }
+    (void)snprintf(filter, sizeof filter, "%.*s", (int)op->filter.len,
+                   (const char *)op->filter.data);
+    doubt = filter_doubt(filter);
+    if (doubt == NULL || slice_equal(op->filter, with_kept_filters(m, &unnamed).filter)) {
+        return HF_OK;
+    }
+    return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "filter",
+                  "%s; if you do mean that tag, subscribe with force", doubt);
+}
+
 /* `op` has the filters that are kept, and `given` only those that the request names. */
 static int check_subscription(struct machine *m, const struct op_topic_subscribe *op,
                               const struct op_topic_subscribe *given, struct op_error *error)
@@ -589,6 +613,9 @@ static int check_subscription(struct machine *m, const struct op_topic_subscribe
     rc = filter_check(&m->arena, op->filter, error);
     if (rc == HF_OK) {
         rc = filter_check_where(&m->arena, op->where, error);
+    }
+    if (rc == HF_OK) {
+        rc = check_filter_doubt(m, given, error);
     }
     if (rc == HF_OK && m->level >= LEVEL_FILTERS_KEPT && given->where.data != NULL) {
         rc = filter_check_bare_words(&m->arena, op->where, error);

@@ -348,10 +348,10 @@ static void slips_in_filters_are_seen(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof slips / sizeof *slips; i++) {
-        assert_true(format_filter_slips(slips[i]));
+        assert_true(filter_has_wrong_operator(slips[i]));
     }
     for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
-        assert_false(format_filter_slips(filters[i]));
+        assert_false(filter_has_wrong_operator(filters[i]));
     }
 }
 

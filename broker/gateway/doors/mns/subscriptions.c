@@ -236,7 +236,8 @@ static void subscribe(struct mns_call *c)
                                  .topic_subscribe = {.topic = c->name,
                                                      .queue = s->queue,
                                                      .filter = s->filter,
-                                                     .labels = s->labels}};
+                                                     .labels = s->labels,
+                                                     .force = true}};
 
     if (s->filter.data == NULL) { /* Otherwise an earlier filter would stay. */
         request.topic_subscribe.filter = slice_text("*");

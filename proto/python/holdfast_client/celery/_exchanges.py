@@ -75,7 +75,7 @@ class Exchanges:
             labels = {LABEL + digest(new): new}
             try:
                 self._client.ops.topic_subscribe(
-                    topic=target, queue=queue, filter=_filter(bindings | {new}), labels=labels, reserve=True
+                    topic=target, queue=queue, filter=_filter(bindings | {new}), labels=labels, reserve=True, force=True
                 )
             except HoldfastError:
                 if topic or self._topic_with_room(exchange) == target:  # otherwise others have just filled it
@@ -87,7 +87,9 @@ class Exchanges:
             bindings.remove(old)
             if bindings:
                 labels = {LABEL + digest(old): None}
-                self._client.ops.topic_subscribe(topic=topic, queue=queue, filter=_filter(bindings), labels=labels)
+                self._client.ops.topic_subscribe(
+                    topic=topic, queue=queue, filter=_filter(bindings), labels=labels, force=True
+                )
             else:
                 with suppress(NotFound):
                     self._client.ops.topic_unsubscribe(topic=topic, queue=queue)

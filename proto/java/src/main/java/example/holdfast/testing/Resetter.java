@@ -142,7 +142,7 @@ final class Resetter {
             if (!old.labels().isEmpty()) {
                 request.labels(old.labels());
             }
-            ops.topicSubscribe(request);
+            ops.topicSubscribe(request.force(true));
         }
     }
 }

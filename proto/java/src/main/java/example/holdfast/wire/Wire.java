@@ -4296,6 +4296,14 @@ public final class Wire {
         public long version() { return version == null ? 0 : version; }
         public TopicSubscribeRequest version(long value) { version = value; return this; }
 
+        Boolean force;
+        /**
+         * Accept a new filter that looks like a wildcard, a comparison or a list in another syntax, and read it as
+         * one tag.
+         */
+        public boolean force() { return force == null ? false : force; }
+        public TopicSubscribeRequest force(boolean value) { force = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4305,7 +4313,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel, replaces, copyFrom,
-                reserve, history, fromFirst, version});
+                reserve, history, fromFirst, version, force});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
@@ -4319,6 +4327,7 @@ public final class Wire {
             out.bool(353, history);
             out.bool(952, fromFirst);
             out.unsigned(64, version);
+            out.bool(34, force);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4336,6 +4345,7 @@ public final class Wire {
                 case 353 -> history = in.bool();
                 case 952 -> fromFirst = in.bool();
                 case 64 -> version = in.unsigned();
+                case 34 -> force = in.bool();
                 default -> in.skip();
             }
         }

@@ -1,10 +1,10 @@
-/* format_filter.c: see format_filter.h. */
-#include "broker/base/format_filter.h"
+/* filter_doubt.c: see filter_doubt.h. */
+#include "raftlog/rules/filter_doubt.h"
 
 #include <string.h>
 #include <strings.h>
 
-bool format_filter_slips(const char *filter)
+bool filter_has_wrong_operator(const char *filter)
 {
     const char *at = filter;
 
@@ -32,7 +32,7 @@ static bool has_operator_word(const char *filter)
     return strncmp(filter, "NOT ", 4) == 0;
 }
 
-const char *format_filter_warning(const char *filter)
+const char *filter_doubt(const char *filter)
 {
     const char *comma = strchr(filter, ',');
 
@@ -40,7 +40,7 @@ const char *format_filter_warning(const char *filter)
         return "the filter is read as one tag; to filter by attributes, use 'topic "
                "subscribe' with --where \"region = 'eu'\"";
     }
-    if (format_filter_slips(filter) || has_operator_word(filter) ||
+    if (filter_has_wrong_operator(filter) || has_operator_word(filter) ||
         (comma != NULL && (comma[1] < '0' || comma[1] > '9'))) {
         return "the filter is read as one tag; separate tags with ||";
     }
