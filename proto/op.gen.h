@@ -1059,6 +1059,8 @@ struct op_publish {
     /* for workers: exceed `max_messages` and `max_bytes` of a full queue */
     bool overfill;
     bool history; /* for gateways: begin the topic's history, as TOPIC_HISTORY does */
+    /* accept and drop the messages if the topic has no subscription and no history */
+    bool force;
 };
 
 /* The one request with several replies: each has its id, and `more` but the last. */

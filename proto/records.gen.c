@@ -1403,6 +1403,10 @@ static const struct field op_publish_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_publish, history), .high = 1,
      .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_publish, force), .high = 1,
+     .meaning = "accept and drop the messages if the topic has no subscription and no history"},
 };
 
 static uint64_t op_publish_present(const void *base)
@@ -1418,7 +1422,8 @@ static uint64_t op_publish_present(const void *base)
            (uint64_t)(r->user.data != NULL) << 6 |
            (uint64_t)(r->reserve) << 7 |
            (uint64_t)(r->overfill) << 8 |
-           (uint64_t)(r->history) << 9;
+           (uint64_t)(r->history) << 9 |
+           (uint64_t)(r->force) << 10;
 }
 
 static const struct field op_subscribe_fields[] = {

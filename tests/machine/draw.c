@@ -754,6 +754,9 @@ static void draw_consent(const struct episode *e, struct op_request *q)
         q->policy_set.has_priority = dice % 5 < 2;
         q->policy_set.has_max_total_bytes = e->model.level >= 7 && dice % 7 < 3;
         break;
+    case OP_PUBLISH:
+        q->publish.force = force;
+        break;
     case OP_TOPIC_SUBSCRIBE:
         q->topic_subscribe.force = force;
         if (e->model.level >= 11 && q->topic_subscribe.where.data == NULL && dice % 3 == 0) {

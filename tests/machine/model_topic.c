@@ -438,7 +438,7 @@ static bool check_duplicate(struct model *m, const struct op_publish_result *fir
             model_differ(m, "a publish with a known dedup id is no duplicate of the first"));
 }
 
-static bool publish_one(struct model *m, struct model_topic *t,
+static bool publish_one(struct model *m, struct model_topic *t, bool force,
                         const struct op_send_entry *e,
                         const struct op_publish_result *got, bool *accepted)
 {
@@ -456,7 +456,7 @@ static bool publish_one(struct model *m, struct model_topic *t,
         *accepted = true;
         return check_duplicate(m, model_first_publish(m, t, e), got);
     }
-    if (model_lacks_audience(m, t)) {
+    if (model_lacks_audience(m, t) && !force) {
         return model_same_status(m, got->error.status, HF_E_NO_SUBSCRIBER);
     }
     if (count < 0) {
@@ -543,7 +543,9 @@ bool model_publish(struct model *m, const struct op_publish *op,
         struct op_send_entry entry = op->entries[i];
 
         entry.publisher = op->user;
-        if (!(op->route_when_due ? model_hold_timer : publish_one)(m, t, &entry, &got->results[i], &accepted)) {
+        if (!(op->route_when_due
+                  ? model_hold_timer(m, t, &entry, &got->results[i], &accepted)
+                  : publish_one(m, t, op->force, &entry, &got->results[i], &accepted))) {
             return false;
         }
     }

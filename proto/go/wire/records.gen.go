@@ -2199,6 +2199,8 @@ type PublishRequest struct {
 	Overfill bool
 	// History: for gateways: begin the topic's history, as TOPIC_HISTORY does.
 	History bool
+	// Force: accept and drop the messages if the topic has no subscription and no history.
+	Force bool
 }
 
 func (r *PublishRequest) encode(e *encoder) {
@@ -2235,6 +2237,10 @@ func (r *PublishRequest) encode(e *encoder) {
 		e.field(&m, 353)
 		e.bool(r.History)
 	}
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
 	e.endRecord(m)
 }
 
@@ -2259,6 +2265,8 @@ func (r *PublishRequest) decode(d *decoder) {
 			r.Overfill = d.bool()
 		case 353:
 			r.History = d.bool()
+		case 34:
+			r.Force = d.bool()
 		default:
 			d.skip()
 		}

@@ -643,6 +643,8 @@ export interface PublishInput {
   overfill?: boolean;
   /** for gateways: begin the topic's history, as TOPIC_HISTORY does */
   history?: boolean;
+  /** accept and drop the messages if the topic has no subscription and no history */
+  force?: boolean;
 }
 
 export interface ReclaimInput {

@@ -393,6 +393,7 @@ const publishRecord = {
   reserve: { number: 674, type: "bool" },
   overfill: { number: 675, type: "bool" },
   history: { number: 353, type: "bool" },
+  force: { number: 34, type: "bool" },
 };
 
 /** @type {Table} */

@@ -724,6 +724,7 @@ def publish(
     reserve: bool | None = None,
     overfill: bool | None = None,
     history: bool | None = None,
+    force: bool | None = None,
 ) -> Plan[records.PublishReply]:
     """Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy, atomically. The
     copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND. If one queue
@@ -748,6 +749,8 @@ def publish(
         fields[675] = overfill
     if history is not None:
         fields[353] = history
+    if force is not None:
+        fields[34] = force
     return records.PublishReply.decode((yield Request(Op.PUBLISH, fields)).fields)
 
 

@@ -228,7 +228,8 @@ static bool complete_notices(const struct op_send_entry *e, struct target *targe
 int publish_check_audience(struct machine *m, const struct audience *audience,
                            struct op_error *error)
 {
-    if (m->level < LEVEL_NEEDS_SUBSCRIBER || audience->count > 0 || audience->history != NULL) {
+    if (m->level < LEVEL_NEEDS_SUBSCRIBER || audience->count > 0 || audience->history != NULL ||
+        audience->may_be_empty) {
         return HF_OK;
     }
     return error == NULL
@@ -357,6 +358,7 @@ bool publish_audience(struct machine *m, struct slice topic, struct audience *ou
         return false;
     }
     out->topic = topic;
+    out->may_be_empty = false;
     out->history = topic_history_find(m, topic);
     skipping_load(m, topic, subs, out->count);
     out->count -= PLANTED(publish_short) && out->count > 1;
@@ -687,6 +689,7 @@ void apply_publish(struct machine *m, const struct apply *a)
     if (!publish_audience(m, op->topic, &audience) || store_status(m->store) != HF_OK) {
         return;
     }
+    audience.may_be_empty = op->force;
     reply->count = op->count;
     for (uint32_t i = 0; i < op->count; i++) {
         struct op_publish_result *r = &reply->results[i];

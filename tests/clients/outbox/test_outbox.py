@@ -85,7 +85,7 @@ def test_rows_for_a_topic_reach_each_subscriber_once(database, client, queue, to
 
 def test_rows_wait_for_the_first_subscription(database, client, queue, topic, start_relay):
     start_relay()
-    topic.unsubscribe(queue.name)
+    client.ops.topic_unsubscribe(topic=topic.name, queue=queue.name)
     database.insert(topic, range(8), to="topic")
     until(lambda: database.sql("SELECT 1 FROM holdfast_outbox WHERE error LIKE 'NoSubscriber%'"), "the error")
     topic.subscribe(queue.name)

@@ -3,7 +3,6 @@
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/doors/mns/properties.h"
 #include "proto/limits.h"
-#include "proto/secret.h"
 
 #include <string.h>
 
@@ -186,18 +185,14 @@ static void on_published(void *ctx, const struct op_reply *reply)
     struct mns_call *c = ctx;
     const struct op_publish_result *r = &reply->publish.results[0];
     const struct op_send_entry *entry = c->state;
-    struct message_id id = r->topic_message_id;
     struct op_buffer body = {0};
-    /* MNS accepts and drops a message for a topic without subscriptions. */
-    const bool is_dropped =
-        r->error.status == HF_E_NO_SUBSCRIBER && secret_random((uint8_t *)&id, sizeof id);
 
-    if (r->error.status != HF_OK && !is_dropped) {
+    if (r->error.status != HF_OK) {
         call_refuse(&c->call, &r->error);
         return;
     }
     mns_open(&body, "Message");
-    write_sent(id, entry->body, &body);
+    write_sent(r->topic_message_id, entry->body, &body);
     xml_close(&body, "Message");
     mns_answer(c, 201, &body);
 }
@@ -216,7 +211,8 @@ void mns_publish(struct mns_call *c)
         return;
     }
     c->state = entry;
+    /* MNS accepts and drops a message for a topic without subscriptions. */
     request.publish =
-        (struct op_publish){.topic = c->name, .entries = entry, .count = 1};
+        (struct op_publish){.topic = c->name, .entries = entry, .count = 1, .force = true};
     call_send(&c->call, &request, on_published);
 }

@@ -15,7 +15,7 @@ from .._plan import blocking
 from .._spec import Field, Op
 from .._sync import Client
 from .._values import Fields
-from ..errors import NoSubscriber, NotFound
+from ..errors import NotFound
 from ..records import TopicInfo
 from ._names import Broker, digest, tag
 
@@ -62,8 +62,8 @@ class Exchanges:
         for topic in self._topics(exchange):
             if topic.subscribers:
                 target, entries = self._client.topic(topic.name), [entry(body, options)]
-                with suppress(NoSubscriber):  # The last listener has just left.
-                    blocking(produce)(target, Op.PUBLISH, {Field.TOPIC: topic.name, **room}, entries, waits_for_room)
+                fields = {Field.TOPIC: topic.name, Field.FORCE: True, **room}  # The last listener may just have left.
+                blocking(produce)(target, Op.PUBLISH, fields, entries, waits_for_room)
 
     def bind(self, exchange: str, queue: str, new: str) -> None:
         # Read again after each change, because another process may have replaced the filter at the same time.

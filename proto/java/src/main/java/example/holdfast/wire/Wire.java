@@ -3459,6 +3459,11 @@ public final class Wire {
         public boolean history() { return history == null ? false : history; }
         public PublishRequest history(boolean value) { history = value; return this; }
 
+        Boolean force;
+        /** Accept and drop the messages if the topic has no subscription and no history. */
+        public boolean force() { return force == null ? false : force; }
+        public PublishRequest force(boolean value) { force = value; return this; }
+
         @Override public int operation() { return 33; }
         @Override public PublishReply newReply() { return new PublishReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3468,7 +3473,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {topic, entries, session, epoch, sequence, routeWhenDue, reserve, overfill,
-                history});
+                history, force});
             out.text(45, topic);
             out.records(2, entries);
             out.bytes(14, session);
@@ -3478,6 +3483,7 @@ public final class Wire {
             out.bool(674, reserve);
             out.bool(675, overfill);
             out.bool(353, history);
+            out.bool(34, force);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3491,6 +3497,7 @@ public final class Wire {
                 case 674 -> reserve = in.bool();
                 case 675 -> overfill = in.bool();
                 case 353 -> history = in.bool();
+                case 34 -> force = in.bool();
                 default -> in.skip();
             }
         }
