@@ -220,6 +220,7 @@ static const struct tool_flag archive_recover_flags[] = {
     {"into", "QUEUE", false, "send the messages to this queue instead"},
     {"dry-run", NULL, false, "only count what is left to recover; without a cluster, count everything"},
     {"again", NULL, false, "send everything once more if an earlier run has finished"},
+    {"force", NULL, false, "send the messages although the cluster is not the archive's, as after a restore"},
     WORK_FLAG,
     {NULL, NULL, false, NULL},
 };

@@ -7,7 +7,6 @@ usage: HOLDFAST_BUILD=build [HOLDFAST_LONG=1] [SEED=N] tests/cluster/disaster.py
 import contextlib
 import json
 import os
-import pty
 import random
 import shutil
 import signal
@@ -299,10 +298,10 @@ class Recover(Site):
         local_cluster("term", "1")
         os.rename("cluster/n1", "original")
         local_cluster("start-node", "1")
-        keyboard, terminal = (self.enterContext(open(fd, "r+b", buffering=0)) for fd in pty.openpty())
-        keyboard.write(b"n\n")
-        self.assertEqual(subprocess.call([BUILD / "holdfast", *recover.split()], stdin=terminal, stderr=terminal), 1)
-        self.assertIn("go to another cluster", tool(recover).stderr)
+        self.assertIn("go to another cluster", tool(recover, code=1).stderr)
+        self.assertEqual(rows("queue list"), [])
+        tool(f"{recover} --force")
+        self.assertEqual(rows("stats q")[0]["ready"], 1)
         self.destroy()
         shutil.rmtree("cluster/n1")
         os.rename("original", "cluster/n1")

@@ -524,23 +524,25 @@ static int find_folder(struct recovery *r)
     return rc == HF_OK ? TOOL_DONE : TOOL_REFUSED;
 }
 
-/* A restored cluster has another id, so this may be intended. A script gets only the warning. */
-static int confirm_foreign(const struct recovery *r)
+/* A restored cluster has another id, so this may be intended. */
+static int check_foreign(const struct recovery *r)
 {
-    char line[16];
+    char why[160];
 
-    fprintf(stderr,
-            "holdfast: archive recover: warning: the archive is of cluster %016" PRIx64
-            ", but the messages go to another cluster, %016" PRIx64 "\n",
-            r->cluster_id, r->foreign_id);
-    if (r->resend.dry_run || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+    if (tool_flag(r->tool, "force") != NULL) {
         return TOOL_DONE;
     }
-    fputs("Continue? [y/N] ", stderr);
-    return fgets(line, sizeof line, stdin) != NULL && (line[0] == 'y' || line[0] == 'Y')
-               ? TOOL_DONE
-               : tool_failed(r->tool, "nothing was sent",
-                             "name the right cluster with --cluster");
+    (void)snprintf(why, sizeof why,
+                   "the archive is of cluster %016" PRIx64
+                   ", but the messages would go to another cluster, %016" PRIx64,
+                   r->cluster_id, r->foreign_id);
+    if (r->resend.dry_run) {
+        fprintf(stderr, "holdfast: archive recover: %s, which needs --force\n", why);
+        return TOOL_DONE;
+    }
+    return tool_failed(r->tool, why,
+                       "name the right cluster with --cluster, or add --force if you have "
+                       "restored it since");
 }
 
 /* The replay may take long, so a wrong address or login is found before it. */
@@ -563,7 +565,7 @@ static int check_cluster(struct recovery *r)
                         ? answer->reply.node_status.cluster_id
                         : 0;
     client_answer_free(answer);
-    return r->foreign_id != 0 ? confirm_foreign(r) : TOOL_DONE;
+    return r->foreign_id != 0 ? check_foreign(r) : TOOL_DONE;
 }
 
 /* A dry run succeeds without a cluster or a login. */
