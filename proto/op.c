@@ -1183,6 +1183,11 @@ static int check_queue_purge(struct decode *d, const struct op_queue_purge *purg
         return refuse(d, HF_E_INVALID_ARGUMENT, "states",
                       "cannot be combined with history: omit it");
     }
+    if (purge->tag.len > 0 && (purge->history || (purge->states & 1u << MESSAGE_ACKED) != 0)) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "tag",
+                      "selects only ready, scheduled and parked messages: omit history and "
+                      "the state acked");
+    }
     return HF_OK;
 }
 

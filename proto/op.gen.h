@@ -607,6 +607,10 @@ struct op_queue_purge {
     /* delete no messages, but the jobs and bundles that have ended, or that ended
      * `before` that time. Not together with `states` */
     bool history;
+    /* only the ready, scheduled and parked messages with this tag. Not together with
+     * `history` or the state acked, and rejected while messages wait for the queue
+     * in a topic's history; 1..LIMIT_TAG bytes */
+    struct slice tag;
 };
 
 struct op_pause {
@@ -885,6 +889,9 @@ struct op_peek {
     /* only the messages of this group. A page can then be empty although it has a
      * `cursor`; 1..LIMIT_GROUP bytes */
     struct slice group;
+    /* only the messages with this tag. A page can then be empty too; 1..LIMIT_TAG
+     * bytes */
+    struct slice tag;
 };
 
 struct op_stats {

@@ -493,6 +493,9 @@ static const struct field op_queue_purge_fields[] = {
     {.number = FIELD_HISTORY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_queue_purge, history), .high = 1,
      .meaning = "delete no messages, but the jobs and bundles that have ended, or that ended `before` that time. Not together with `states`"},
+    {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_queue_purge, tag), .low = 1, .high = LIMIT_TAG,
+     .meaning = "only the ready, scheduled and parked messages with this tag. Not together with `history` or the state acked, and rejected while messages wait for the queue in a topic's history"},
 };
 
 static uint64_t op_queue_purge_present(const void *base)
@@ -504,7 +507,8 @@ static uint64_t op_queue_purge_present(const void *base)
            (uint64_t)(r->states != 0) << 1 |
            (uint64_t)(r->before.set) << 2 |
            (uint64_t)(r->cursor.data != NULL) << 3 |
-           (uint64_t)(r->history) << 4;
+           (uint64_t)(r->history) << 4 |
+           (uint64_t)(r->tag.data != NULL) << 5;
 }
 
 static const struct field op_pause_fields[] = {
@@ -1031,6 +1035,9 @@ static const struct field op_peek_fields[] = {
     {.number = FIELD_GROUP, .kind = KIND_TEXT,
      .offset = offsetof(struct op_peek, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only the messages of this group. A page can then be empty although it has a `cursor`"},
+    {.number = FIELD_TAG, .kind = KIND_TEXT, .offset = offsetof(struct op_peek, tag),
+     .low = 1, .high = LIMIT_TAG,
+     .meaning = "only the messages with this tag. A page can then be empty too"},
 };
 
 static uint64_t op_peek_present(const void *base)
@@ -1045,7 +1052,8 @@ static uint64_t op_peek_present(const void *base)
            (uint64_t)(r->from.set) << 4 |
            (uint64_t)(r->to.set) << 5 |
            (uint64_t)(r->retry) << 6 |
-           (uint64_t)(r->group.data != NULL) << 7;
+           (uint64_t)(r->group.data != NULL) << 7 |
+           (uint64_t)(r->tag.data != NULL) << 8;
 }
 
 static const struct field op_stats_fields[] = {

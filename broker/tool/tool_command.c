@@ -396,6 +396,7 @@ static const struct tool_flag peek_flags[] = {
      "ready, scheduled, leased, parked or acked; or retrying, the scheduled messages that "
      "wait for a retry (default: ready)"},
     {"group", "GROUP", false, "show only the messages of this group"},
+    {"tag", "TAG", false, "show only the messages with this tag"},
     TASK_FLAG,
     {"limit", "N", false, "show up to N messages (default: 10)"},
     STALE_FLAG,
@@ -640,6 +641,7 @@ static const struct tool_flag queue_groups_flags[] = {
 
 static const struct tool_flag queue_purge_flags[] = {
     {"group", "GROUP", false, "delete only the messages of this group, including leased ones"},
+    {"tag", "TAG", false, "only ready, scheduled and parked messages with this tag"},
     {"state", "STATE", true, "only messages in this state: ready, scheduled, parked or "
                          "acked"},
     {"before", "TIME", false, "only messages that first became ready, are due, or were "
@@ -831,8 +833,8 @@ const struct tool_command tool_commands[] = {
     {"queue delete", "QUEUE", 1, 1, "delete a queue", NULL, queue_delete_flags,
      tool_queue_delete},
     {"queue purge", "QUEUE", 1, 1, "delete a queue's messages",
-     "Deletes all messages atomically. With --state, --before or --group, deletes only the "
-     "matching messages, in batches.",
+     "Deletes all messages atomically. With --state, --before, --tag or --group, deletes only "
+     "the matching messages, in batches.",
      queue_purge_flags, tool_queue_purge},
     {"queue move", "QUEUE TARGET", 2, 2, "move messages to another queue",
      "Moves ready and scheduled messages, and keeps their times, order and counters. "

@@ -23,6 +23,9 @@ int tool_stats(struct tool *t);
 
 /* tool_queue_groups.c */
 int tool_queue_groups(struct tool *t);
+struct op_request;
+/* Repeat a QUEUE_PURGE or QUEUE_PURGE_GROUP with its cursor, and add up the messages. */
+int tool_purge_in_steps(struct tool *t, struct op_request request, uint64_t *count);
 int tool_queue_purge_group(struct tool *t, const char *group);
 /* TOOL_USAGE, with a complaint, if this cannot be the name of a message group. */
 int tool_check_group(struct tool *t, const char *group);

@@ -5,6 +5,7 @@
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
 #include "broker/tool/tool_ineffective.h"
+#include "broker/tool/tool_selection.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -502,6 +503,28 @@ static int purge_history(struct tool *t, const struct hf_purge *purge)
     return TOOL_DONE;
 }
 
+/* The library has no function for this. */
+static int purge_tag(struct tool *t, const struct hf_purge *purge)
+{
+    struct op_request request = {
+        .op = OP_QUEUE_PURGE,
+        .queue_purge = {.queue = slice_text(t->words[0]),
+                        .states = purge->states,
+                        .before = {purge->has_before, purge->before_ms}}};
+    uint64_t count = 0;
+    int rc;
+
+    if (tool_flag(t, "history") != NULL || tool_flag(t, "dry-run") != NULL) {
+        return tool_usage(t, "--tag cannot be used with --history or --dry-run; 'holdfast peek "
+                             "--tag' lists the messages");
+    }
+    if (!selection_read_name(t, "tag", LIMIT_TAG, &request.queue_purge.tag)) {
+        return TOOL_USAGE;
+    }
+    rc = tool_purge_in_steps(t, request, &count);
+    return rc == TOOL_DONE ? print_count(t, "purged", count) : rc;
+}
+
 int tool_queue_purge(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
@@ -527,6 +550,9 @@ int tool_queue_purge(struct tool *t)
                               name);
         }
         purge.states |= bit;
+    }
+    if (tool_flag(t, "tag") != NULL) {
+        return purge_tag(t, &purge);
     }
     if (tool_flag(t, "history") != NULL) {
         return purge_history(t, &purge);

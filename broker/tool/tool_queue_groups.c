@@ -171,11 +171,11 @@ int tool_queue_groups(struct tool *t)
 
 /* ---- the purge ---- */
 
-static int purge_in_steps(struct tool *t, const char *group, uint64_t *count)
+int tool_purge_in_steps(struct tool *t, struct op_request request, uint64_t *count)
 {
-    struct op_request request = {.op = OP_QUEUE_PURGE_GROUP,
-                                 .queue_purge_group = {.queue = slice_text(t->words[0]),
-                                                       .group = slice_text(group)}};
+    struct slice *cursor = request.op == OP_QUEUE_PURGE
+                               ? &request.queue_purge.cursor
+                               : &request.queue_purge_group.cursor;
     struct client_answer *last = NULL;
     int rc;
 
@@ -188,7 +188,7 @@ static int purge_in_steps(struct tool *t, const char *group, uint64_t *count)
         last = next;
         if (rc == TOOL_DONE) {
             *count += last->reply.count.count;
-            request.queue_purge_group.cursor = last->reply.count.cursor;
+            *cursor = last->reply.count.cursor;
             progress_report(t->progress, *count, 0);
         }
     } while (rc == TOOL_DONE && last->reply.count.more);
@@ -199,7 +199,12 @@ static int purge_in_steps(struct tool *t, const char *group, uint64_t *count)
 
 int tool_queue_purge_group(struct tool *t, const char *group)
 {
-    static const char *const others[] = {"state", "before", "history", "dry-run"};
+    static const char *const others[] = {"state", "before", "tag", "history",
+                                         "dry-run"};
+    const struct op_request request = {
+        .op = OP_QUEUE_PURGE_GROUP,
+        .queue_purge_group = {.queue = slice_text(t->words[0]),
+                              .group = slice_text(group)}};
     uint64_t count = 0;
     int rc = tool_check_group(t, group);
 
@@ -212,7 +217,7 @@ int tool_queue_purge_group(struct tool *t, const char *group)
                 others[i]);
         }
     }
-    rc = rc == TOOL_DONE ? purge_in_steps(t, group, &count) : rc;
+    rc = rc == TOOL_DONE ? tool_purge_in_steps(t, request, &count) : rc;
     if (rc == TOOL_DONE && t->json) {
         json_t *line = json_pack("{s:s, s:I}", "queue", t->words[0], "messages",
                                  (json_int_t)count);

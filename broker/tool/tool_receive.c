@@ -3,6 +3,7 @@
 
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_selection.h"
 #include "broker/tool/tool_task.h"
 
 #include <inttypes.h>
@@ -274,7 +275,7 @@ bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int6
     return false;
 }
 
-/* The library has no function for a peek of one group. */
+/* The library has no function for a peek of one group or tag. */
 static int peek_page(struct tool *t, const struct op_peek *op, struct hf_messages **out,
                      struct hf_error *error)
 {
@@ -301,9 +302,11 @@ int tool_peek(struct tool *t)
     struct hf_messages *messages;
     struct hf_error error;
     int64_t limit = 10;
+    struct slice tag;
     bool has;
 
     if (client == NULL || !tool_flag_number(t, "limit", 1, 1000000000, &has, &limit) ||
+        !selection_read_name(t, "tag", LIMIT_TAG, &tag) ||
         (group != NULL && tool_check_group(t, group) != TOOL_DONE)) {
         return TOOL_USAGE;
     }
@@ -319,13 +322,15 @@ int tool_peek(struct tool *t)
             .state = retrying ? MESSAGE_SCHEDULED : (enum message_state)state,
             .retry = retrying,
             .group = group != NULL ? slice_text(group) : (struct slice){0},
+            .tag = tag,
             .cursor = client_slice(cursor),
             .limit = page};
 
         if (peek_page(t, &op, &messages, &error) != HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }
-        if (messages->count == 0 && cursor.data == NULL && state_name == NULL && isatty(STDOUT_FILENO)) {
+        if (messages->count == 0 && cursor.data == NULL && state_name == NULL && tag.len == 0 &&
+            isatty(STDOUT_FILENO)) {
             fprintf(stderr, "no ready messages; use --state to see the others\n");
         }
         (void)tool_show_selected(t, messages, &limit);

@@ -7,10 +7,8 @@
 
 #include <inttypes.h>
 
-/* False: the value is empty or too long, and that was reported. An empty one must never select all
- * messages, because a script's variable may be unset. */
-static bool read_name(struct tool *t, const char *flag, size_t longest,
-                      struct slice *out)
+bool selection_read_name(struct tool *t, const char *flag, size_t longest,
+                         struct slice *out)
 {
     const char *value = tool_flag(t, flag);
 
@@ -56,9 +54,9 @@ int selection_read(struct tool *t, struct selection *s)
         s->error = slice_text(error);
         s->partial = true;
     }
-    return read_name(t, "tag", LIMIT_TAG, &s->tag) &&
-                   read_name(t, "key", LIMIT_KEY, &s->key) &&
-                   read_name(t, "group", LIMIT_GROUP, &s->group) &&
+    return selection_read_name(t, "tag", LIMIT_TAG, &s->tag) &&
+                   selection_read_name(t, "key", LIMIT_KEY, &s->key) &&
+                   selection_read_name(t, "group", LIMIT_GROUP, &s->group) &&
                    read_since(t, &s->since)
                ? TOOL_DONE
                : TOOL_USAGE;

@@ -28,6 +28,11 @@ struct selection {
     uint8_t cursor_bytes[LIMIT_CURSOR];
 };
 
+/* Read a flag such as --tag. False: the value is empty or too long, and that was reported. An empty
+ * one must never select all messages, because a script's variable may be unset. */
+bool selection_read_name(struct tool *t, const char *flag, size_t longest,
+                         struct slice *out);
+
 /* Returns an exit code, as do the other functions with an int. */
 int selection_read(struct tool *t, struct selection *s);
 /* Whether it has a tag, a key or a group. */

@@ -60,9 +60,9 @@ func (o Ops) QueueDelete(ctx context.Context, request wire.QueueDeleteRequest) (
 	return ask[wire.CountReply](ctx, o.client, &request)
 }
 
-// QueuePurge: Delete the messages of a queue. Without states and before, all messages are deleted in one step,
-// including leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request
-// while the response has more.
+// QueuePurge: Delete the messages of a queue. Without states, before and tag, all messages are deleted in one
+// step, including leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the
+// request while the response has more.
 func (o Ops) QueuePurge(ctx context.Context, request wire.QueuePurgeRequest) (*wire.CountReply, error) {
 	return ask[wire.CountReply](ctx, o.client, &request)
 }

@@ -1,5 +1,5 @@
-/* purge.c: removing a part of a queue: some states, what was ready before a moment, or one
- * group; about PURGE_RECORDS records in one command.
+/* purge.c: removing a part of a queue: some states, what was ready before a moment, one tag or
+ * one group; about PURGE_RECORDS records in one command.
  *
  * A walk over the places of a queue, one state after the other, in an order in which
  * messages mostly move: one that becomes ready meanwhile is met there. Each command
@@ -23,6 +23,7 @@
 #include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/rules/refuse.h"
 
 #include <sys/param.h>
@@ -54,6 +55,7 @@ struct purge {
     struct queue *q;
     uint32_t states;
     struct slice group; /* If it is present, the messages of other groups stay. */
+    struct slice tag;   /* The same for other tags. */
     uint8_t phase;
     uint64_t floor_id; /* what came to the queue from here on stays */
     int64_t began_ms;
@@ -111,6 +113,7 @@ static bool visit(struct purge *p, enum message_state state, int64_t time_ms,
         return store_status(p->m->store) == HF_OK;
     }
     if ((place_came(id, &slot) >= p->floor_id && !is_late_copy(p, state, id, &slot)) ||
+        !tags_match(p->m, id, &slot, p->tag) ||
         (p->group.len > 0 && !group_select_covers(p->m, p->group, id, &slot))) {
         spend(p, 1);
         return true;
@@ -246,7 +249,8 @@ static void purge_history(struct purge *p)
 /* The messages that wait for a consumer group in its topic's history count as ready. */
 static bool covers_lag(const struct op_queue_purge *op)
 {
-    return !op->history && (op->states == 0 || (op->states & 1u << MESSAGE_READY) != 0);
+    return !op->history && op->tag.len == 0 &&
+           (op->states == 0 || (op->states & 1u << MESSAGE_READY) != 0);
 }
 
 static void purge_lag(struct purge *p)
@@ -307,12 +311,31 @@ static int refuse_cursor(struct machine *m, struct op_error *error)
                   "the cursor is not valid for this request");
 }
 
+static int refuse_lag(struct machine *m, const char *field, struct op_error *error)
+{
+    return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, field,
+                  "messages wait for this queue in its topic's history, where they cannot be "
+                  "selected by %s: try again when its consumers have caught up",
+                  field);
+}
+
+static uint32_t states_of_request(const struct op_queue_purge *op)
+{
+    if (op->states != 0) {
+        return op->states;
+    }
+    return op->tag.len > 0 ? PURGE_STATES & ~(1u << MESSAGE_ACKED) : PURGE_STATES;
+}
+
 int purge_check(struct machine *m, const struct op_queue_purge *op,
                 struct op_error *error)
 {
     const struct queue *q = queue_find(&m->queues, op->queue);
     struct slice cursor = op->cursor;
 
+    if (op->tag.len > 0 && cursor.data == NULL && backfill_lag(m, q) > 0) {
+        return refuse_lag(m, "tag", error);
+    }
     if (!purge_is_whole(op) && covers_lag(op) && backfill_lag(m, q) > 0) {
         const struct queue *history = queue_find_number(&m->queues, q->backfill.history);
 
@@ -362,7 +385,8 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
     };
     struct purge p = {.m = m,
                       .q = q,
-                      .states = op->states != 0 ? op->states : PURGE_STATES,
+                      .states = states_of_request(op),
+                      .tag = op->tag,
                       .before_ms = op->before.set ? op->before.value : INT64_MAX,
                       .left = STEP(PURGE_RECORDS)};
 
@@ -389,7 +413,7 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
 void purge_ranges(struct machine *m, const struct queue *q, const struct op_queue_purge *op,
                   struct place_ranges *out)
 {
-    struct purge p = {.m = m, .states = op->states != 0 ? op->states : PURGE_STATES};
+    struct purge p = {.m = m, .states = states_of_request(op)};
     const struct next *n = &p.next;
     uint8_t key[READY_KEY_BYTES];
 
@@ -515,9 +539,7 @@ int check_queue_purge_group(struct machine *m, const struct op_queue_purge_group
         return is_group_cursor(m, op->cursor) ? HF_OK : refuse_cursor(m, error);
     }
     if (backfill_lag(m, q) > 0) {
-        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "group",
-                      "messages wait for this queue in its topic's history, where they cannot be "
-                      "selected by group: try again when its consumers have caught up");
+        return refuse_lag(m, "group", error);
     }
     return HF_OK;
 }

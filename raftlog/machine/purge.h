@@ -7,11 +7,12 @@
 /* Everything in the queue at once is meant: no steps. */
 static inline bool purge_is_whole(const struct op_queue_purge *op)
 {
-    return op->states == 0 && !op->before.set && !op->history;
+    return op->states == 0 && !op->before.set && !op->history && op->tag.len == 0;
 }
 
 /* Messages in these states (0 = all of PURGE_STATES) that were first ready, or are due,
- * or were acked, before a moment. Bounded: about LIMIT_FIRE records, what an earlier
+ * or were acked, before a moment. With a tag, only those that have it and are not acked.
+ * Bounded: about LIMIT_FIRE records, what an earlier
  * purge left among them. reply->more says that there may be others: with reply->cursor
  * the next step goes on behind them, and takes nothing that has come to the queue since
  * the first one. With `history`, it forgets the jobs that have ended instead. */

@@ -32,6 +32,7 @@
 #include "raftlog/machine/frozen/quarantine.h"
 #include "raftlog/machine/routing/history_read.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/standing.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
@@ -714,8 +715,9 @@ static bool is_selected(struct machine *m, const struct op_peek *op, uint64_t id
     struct slot slot;
 
     return (!op->retry || is_retry(m, value)) &&
-           (op->group.len == 0 || slot_decode(value, &slot) != HF_OK ||
-            group_select_covers(m, op->group, id, &slot));
+           (op->group.len + op->tag.len == 0 || slot_decode(value, &slot) != HF_OK ||
+            (tags_match(m, id, &slot, op->tag) &&
+             (op->group.len == 0 || group_select_covers(m, op->group, id, &slot))));
 }
 
 /* What the page of a peek has met so far. */
@@ -902,7 +904,7 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
     }
     if (reply->error.status == HF_OK && op->cursor.data == NULL &&
         reply->receive.cursor.data == NULL && !op->from.set && !op->to.set && !op->retry &&
-        op->group.len == 0) {
+        op->group.len + op->tag.len == 0) {
         expect_counted(m, q, op->state, reply->receive.count + tally.lost);
     }
 }

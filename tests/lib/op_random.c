@@ -640,6 +640,10 @@ static void make_consistent(struct dice *r, struct arena *arena,
         break;
     case OP_QUEUE_PURGE:
         request->queue_purge.states &= request->queue_purge.history ? 0 : PURGE_STATES;
+        if (request->queue_purge.history ||
+            (request->queue_purge.states & 1u << MESSAGE_ACKED) != 0) {
+            request->queue_purge.tag = (struct slice){0};
+        }
         break;
     case OP_PAUSE:
         request->pause.until.set =

@@ -339,7 +339,11 @@ void draw_purge(struct episode *e, struct op_request *q)
     for (int i = 0; i < 4; i++) {
         q->queue_purge.states |= one_in(e, 4) ? 1u << states[i] : 0;
     }
-    if (q->queue_purge.states == 0 || one_in(e, 2)) {
+    if (e->model.level >= 11 && one_in(e, 3)) {
+        q->queue_purge.tag = slice_text(model_tags[1 + below(e, 3)]);
+        q->queue_purge.states &= ~(1u << MESSAGE_ACKED);
+    }
+    if ((q->queue_purge.states == 0 && q->queue_purge.tag.len == 0) || one_in(e, 2)) {
         q->queue_purge.before =
             (struct optional_ms){true, e->rig.now_ms - 5000 + (int64_t)below(e, 10000)};
     }

@@ -161,7 +161,8 @@ static bool is_expired_retry_in_front(const struct model *m, const struct model_
 
 /* The first whose time is before that, of those that came to the queue before a moment. */
 static struct model_message *first_of(struct model *m, int queue, enum step step,
-                                      int64_t before_ms, struct model_moment came)
+                                      int64_t before_ms, struct model_moment came,
+                                      struct slice tag)
 {
     const bool expires_ready = step == READY_OVER && m->command != OP_QUEUE_PURGE;
     const uint32_t last_rank = last_rank_of(m);
@@ -170,6 +171,9 @@ static struct model_message *first_of(struct model *m, int queue, enum step step
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
+        if (tag.len > 0 && !slice_equal(tag, slice_text(model_tags[msg->tag]))) {
+            continue;
+        }
         if (msg->queue == queue && is_of(msg, step) &&
             (time_of(msg, step) < before_ms ||
              (expires_ready && is_expired_retry_in_front(m, msg, before_ms))) &&
@@ -190,7 +194,8 @@ static void fire_steps(struct model *m, int queue, int step, int last)
             model_younger_from(m, step >= READY_OVER ? m->queues[queue].config.retention : 0);
         struct model_message *msg;
 
-        while ((msg = first_of(m, queue, (enum step)step, before_ms, ever)) != NULL) {
+        while ((msg = first_of(m, queue, (enum step)step, before_ms, ever, (struct slice){0})) !=
+               NULL) {
             model_meet(m, step == COMES_DUE ? ACT_COME_DUE : ACT_EXPIRE, msg);
             if (step == COMES_DUE) {
                 model_leave(m, msg);
@@ -310,7 +315,7 @@ uint64_t model_purge_some(struct model *m, int queue, const struct op_queue_purg
                                       bytes_get_i64(op->cursor.data + 9)};
         recent_ms = before_ms <= began.ms ? before_ms : began.ms + 1;
     }
-    if ((states & 1u << MESSAGE_READY) != 0) {
+    if ((states & 1u << MESSAGE_READY) != 0 && op->tag.len == 0) {
         const int64_t ready_ms = recent_ms <= m->now_ms ? recent_ms : m->now_ms + 1;
 
         n = model_backfill_purge_some(
@@ -323,14 +328,14 @@ uint64_t model_purge_some(struct model *m, int queue, const struct op_queue_purg
 
         while ((states & 1u << walks[i].state) != 0 &&
                (msg = first_of(m, queue, walks[i].step, recent ? recent_ms : before_ms,
-                               began)) != NULL) {
+                               began, op->tag)) != NULL) {
             model_meet(m, ACT_PURGE_SOME, msg);
             model_remember(m, msg->id, GONE_PURGED, 0);
             model_take_away(m, msg);
             n++;
         }
     }
-    if ((states & 1u << MESSAGE_ACKED) != 0) {
+    if ((states & 1u << MESSAGE_ACKED) != 0 && op->tag.len == 0) {
         n += model_acked_purge(m, queue, recent_ms, ACT_PURGE_SOME);
     }
     m->queues[queue].purged += n;

@@ -363,8 +363,12 @@ bool model_queue_purge(struct model *m, const struct op_queue_purge *op,
         model_bundle_purge(m, i, op->before.set ? op->before.value : INT64_MAX);
         return model_same_status(m, reply->error.status, HF_OK);
     }
-    if (op->states != 0 || op->before.set) {
+    if (op->tag.len > 0 && op->cursor.data == NULL && m->queues[i].backfill.lag > 0) {
+        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
+    if (op->states != 0 || op->before.set || op->tag.len > 0) {
         if (m->queues[i].backfill.lag > 0 && model_backfill_topic(m, i)->frozen &&
+            op->tag.len == 0 &&
             (op->states == 0 || (op->states & 1u << MESSAGE_READY) != 0)) {
             return model_same_status(m, reply->error.status, HF_E_FROZEN);
         }

@@ -79,8 +79,10 @@ static void name_command(const struct op_request *r, int64_t date_offset_ms,
                                             "schedule cancel --topic"};
     const struct event e = event_of(r);
     const bool is_purge = r->op == OP_QUEUE_PURGE || r->op == OP_QUEUE_PURGE_GROUP;
-    const char *detail = e.kind >= EVENT_CANCEL                              ? " --key "
-                         : r->op == OP_FAILED_DELETE && r->failed_delete.all ? " --all"
+    const char *detail = e.kind >= EVENT_CANCEL ? " --key "
+                         : r->op == OP_FAILED_DELETE && r->failed_delete.all &&
+                                 !r->failed_delete.since.set
+                             ? " --all"
                          : r->op == OP_RETRYING_CHANGE   ? " --retrying"
                          : r->op == OP_QUEUE_PURGE_GROUP ? " --group "
                          : r->op == OP_QUEUE_DELETE && r->queue_delete.if_use != 0
@@ -109,7 +111,11 @@ static void name_command(const struct op_request *r, int64_t date_offset_ms,
     }
     if (r->queue_purge.before.set) {
         format_time(r->queue_purge.before.value - date_offset_ms, time);
-        (void)snprintf(words + len, WORDS_BYTES - len, " --before %s", time);
+        len += (size_t)snprintf(words + len, WORDS_BYTES - len, " --before %s", time);
+    }
+    if (r->queue_purge.tag.len > 0) {
+        len += (size_t)snprintf(words + len, WORDS_BYTES - len, " --tag ");
+        name_text(r->queue_purge.tag, words + len, WORDS_BYTES - len);
     }
 }
 

@@ -22,6 +22,7 @@
     {OP_QUEUE_PURGE, 139, "before={}", ""}, \
     {OP_QUEUE_PURGE, 30, "continued", ""}, \
     {OP_QUEUE_PURGE, 353, "history", ""}, \
+    {OP_QUEUE_PURGE, 5, "tag={}", ""}, \
     {OP_PAUSE, 133, "{}", "resume"}, \
     {OP_PAUSE, 134, "until={}", ""}, \
     {OP_PAUSE, 25, "reason={}", ""}, \

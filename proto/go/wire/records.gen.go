@@ -665,6 +665,9 @@ type QueuePurgeRequest struct {
 	// History: delete no messages, but the jobs and bundles that have ended, or that ended before that time. Not
 	// together with states.
 	History bool
+	// Tag: only the ready, scheduled and parked messages with this tag. Not together with history or the state
+	// acked, and rejected while messages wait for the queue in a topic's history.
+	Tag string
 }
 
 func (r *QueuePurgeRequest) encode(e *encoder) {
@@ -687,6 +690,10 @@ func (r *QueuePurgeRequest) encode(e *encoder) {
 		e.field(&m, 353)
 		e.bool(r.History)
 	}
+	if r.Tag != "" {
+		e.field(&m, 5)
+		e.text(r.Tag)
+	}
 	e.endRecord(m)
 }
 
@@ -703,6 +710,8 @@ func (r *QueuePurgeRequest) decode(d *decoder) {
 			r.Cursor = d.bytes()
 		case 353:
 			r.History = d.bool()
+		case 5:
+			r.Tag = d.text()
 		default:
 			d.skip()
 		}
@@ -1555,6 +1564,8 @@ type PeekRequest struct {
 	Retry bool
 	// Group: only the messages of this group. A page can then be empty although it has a cursor.
 	Group string
+	// Tag: only the messages with this tag. A page can then be empty too.
+	Tag string
 }
 
 func (r *PeekRequest) encode(e *encoder) {
@@ -1589,6 +1600,10 @@ func (r *PeekRequest) encode(e *encoder) {
 		e.field(&m, 7)
 		e.text(r.Group)
 	}
+	if r.Tag != "" {
+		e.field(&m, 5)
+		e.text(r.Tag)
+	}
 	e.endRecord(m)
 }
 
@@ -1611,6 +1626,8 @@ func (r *PeekRequest) decode(d *decoder) {
 			r.Retry = d.bool()
 		case 7:
 			r.Group = d.text()
+		case 5:
+			r.Tag = d.text()
 		default:
 			d.skip()
 		}

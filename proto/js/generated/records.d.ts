@@ -219,6 +219,11 @@ export interface QueuePurgeInput {
    * with `states`
    */
   history?: boolean;
+  /**
+   * only the ready, scheduled and parked messages with this tag. Not together with `history` or the state acked,
+   * and rejected while messages wait for the queue in a topic's history
+   */
+  tag?: string;
 }
 
 export interface PauseInput {
@@ -485,6 +490,8 @@ export interface PeekInput {
   retry?: boolean;
   /** only the messages of this group. A page can then be empty although it has a `cursor` */
   group?: string;
+  /** only the messages with this tag. A page can then be empty too */
+  tag?: string;
 }
 
 export interface StatsInput {
@@ -3174,9 +3181,9 @@ export interface Ops {
    */
   queueDelete(request: QueueDeleteInput): Promise<CountReply>;
   /**
-   * Delete the messages of a queue. Without `states` and `before`, all messages are deleted in one step, including
-   * leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request while the
-   * response has `more`.
+   * Delete the messages of a queue. Without `states`, `before` and `tag`, all messages are deleted in one step,
+   * including leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request
+   * while the response has `more`.
    */
   queuePurge(request: QueuePurgeInput): Promise<CountReply>;
   /**

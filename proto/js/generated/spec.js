@@ -139,6 +139,7 @@ const queuePurgeRecord = {
   before: { number: 139, type: "time" },
   cursor: { number: 30, type: "bytes" },
   history: { number: 353, type: "bool" },
+  tag: { number: 5, type: "text" },
 };
 
 /** @type {Table} */
@@ -292,6 +293,7 @@ const peekRecord = {
   to: { number: 44, type: "time" },
   retry: { number: 92, type: "bool" },
   group: { number: 7, type: "text" },
+  tag: { number: 5, type: "text" },
 };
 
 /** @type {Table} */

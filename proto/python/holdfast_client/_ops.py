@@ -197,10 +197,11 @@ def queue_purge(
     before: datetime | None = None,
     cursor: bytes | None = None,
     history: bool | None = None,
+    tag: str | None = None,
 ) -> Plan[records.CountReply]:
-    """Delete the messages of a queue. Without `states` and `before`, all messages are deleted in one step, including
-    leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request while the
-    response has `more`."""
+    """Delete the messages of a queue. Without `states`, `before` and `tag`, all messages are deleted in one step,
+    including leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request while
+    the response has `more`."""
     fields: Fields = {}
     fields[1] = queue
     if states is not None:
@@ -211,6 +212,8 @@ def queue_purge(
         fields[30] = cursor
     if history is not None:
         fields[353] = history
+    if tag is not None:
+        fields[5] = tag
     return records.CountReply.decode((yield Request(Op.QUEUE_PURGE, fields)).fields)
 
 
@@ -484,6 +487,7 @@ def peek(
     to: datetime | None = None,
     retry: bool | None = None,
     group: str | None = None,
+    tag: str | None = None,
 ) -> Plan[records.ReceiveReply]:
     """List messages without receiving them. Nothing is leased or counted. Scheduled messages are ordered by due time,
     and the others in delivery order. The state `acked` is rejected if acked messages are not kept. A page holds at most
@@ -504,6 +508,8 @@ def peek(
         fields[92] = retry
     if group is not None:
         fields[7] = group
+    if tag is not None:
+        fields[5] = tag
     return records.ReceiveReply.decode((yield Request(Op.PEEK, fields)).fields)
 
 

@@ -11,6 +11,7 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/standing.h"
 #include "raftlog/machine/lease/group_select.h"
 
@@ -118,17 +119,6 @@ static bool has_error(const struct failed_walk *w, const struct failed *f)
            error_text_hash(f->error) == hash;
 }
 
-static bool has_field(struct machine *m, uint64_t id, enum message_field kind,
-                      struct slice wanted)
-{
-    uint8_t copy[LIMIT_GROUP > LIMIT_TAG ? LIMIT_GROUP : LIMIT_TAG];
-    struct slice field;
-
-    store_expect(m->store,
-                 message_field(m->store, id, kind, copy, sizeof copy, &field) == HF_OK);
-    return slice_equal(field, wanted);
-}
-
 static bool has_key(struct machine *m, const struct failed *f, struct slice key)
 {
     uint8_t copy[MESSAGE_KEYS_MAX];
@@ -146,9 +136,12 @@ static bool has_group(struct machine *m, const struct failed *f, struct slice gr
     if (m->level >= LEVEL_ONE_CUSTOMER) {
         return group_select_covers(m, group, f->id, &f->slot);
     }
-    return (f->slot.flags & SLOT_GROUPED) != 0
-               ? group_name_of(m, f->id, copy, &name) && slice_equal(name, group)
-               : has_field(m, f->id, FIELD_GROUP, group);
+    if ((f->slot.flags & SLOT_GROUPED) != 0) {
+        return group_name_of(m, f->id, copy, &name) && slice_equal(name, group);
+    }
+    store_expect(m->store, message_field(m->store, f->id, FIELD_GROUP, copy,
+                                         sizeof copy, &name) == HF_OK);
+    return slice_equal(name, group);
 }
 
 static bool passes(const struct failed_walk *w, const struct failed *f)
@@ -156,7 +149,7 @@ static bool passes(const struct failed_walk *w, const struct failed *f)
     const struct failed_filter *filter = &w->filter;
 
     return f->failed_ms >= filter->since_ms && has_error(w, f) &&
-           (filter->tag.len == 0 || has_field(w->m, f->id, FIELD_TAG, filter->tag)) &&
+           tags_match(w->m, f->id, &f->slot, filter->tag) &&
            (filter->key.len == 0 || has_key(w->m, f, filter->key)) &&
            (filter->group.len == 0 || has_group(w->m, f, filter->group));
 }

@@ -549,9 +549,10 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         break;
     case OP_PEEK:
         /* One more is read, because the cursor names the last message of the previous page. */
-        w = page_of(r, q,
-                    op->peek.limit + 1 +
-                        (op->peek.group.len > 0 ? STEP(PEEK_SKIPPED) : 0));
+        w = page_of(
+            r, q,
+            op->peek.limit + 1 +
+                (op->peek.group.len + op->peek.tag.len > 0 ? STEP(PEEK_SKIPPED) : 0));
         read_peek_ranges(q, &op->peek, &ranges);
         break;
     case OP_GET:

@@ -38,6 +38,18 @@ static bool key_of(struct machine *m, uint8_t key[TAGS_KEY_MAX], uint32_t queue,
     return true;
 }
 
+bool tags_match(struct machine *m, uint64_t id, const struct slot *slot, struct slice tag)
+{
+    uint8_t copy[LIMIT_TAG];
+    struct slice own = {0};
+
+    if (tag.len > 0 && (slot->flags & SLOT_TAGGED) != 0) {
+        store_expect(m->store,
+                     message_field(m->store, id, FIELD_TAG, copy, sizeof copy, &own) == HF_OK);
+    }
+    return tag.len == 0 || slice_equal(own, tag);
+}
+
 void tags_put(struct machine *m, uint32_t queue, uint64_t id, uint32_t priority,
               int64_t position_ms)
 {

@@ -28,6 +28,9 @@ struct slice tags_key(uint8_t key[TAGS_KEY_MAX], uint32_t queue, struct slice ta
 struct spot tags_seek(struct machine *m, enum store_tree tree, uint32_t queue, struct slice tag,
                       const struct spot *start);
 
+/* Whether a message has this tag. An absent one lets every message pass. */
+bool tags_match(struct machine *m, uint64_t id, const struct slot *slot, struct slice tag);
+
 void tags_put(struct machine *m, uint32_t queue, uint64_t id, uint32_t priority,
               int64_t position_ms);
 /* It may be gone already. */

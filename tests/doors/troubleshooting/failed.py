@@ -189,6 +189,23 @@ class Failed(unittest.TestCase):
         self.assertEqual(q.call("FAILED_DELETE", all=True, dry_run=True)["count"], 1)
         self.assertEqual((q.call("PEEK", state="scheduled"), self.dead.call("PEEK")), before)
 
+    def test_a_peek_and_a_purge_select_by_tag(self):
+        q = self.q
+        parked = q.give_up("timeout", "park", tag="resize")
+        for _ in range(5):  # More than one step of either passes over.
+            q.call("SEND", entries=[{"body": "other", "tag": "resize2"}] * 250)
+        ready = [q.send(tag="resize"), q.send(tag="resize", group="G")]
+        q.send(tag="resize", delay="1h")
+        q.send()
+        self.assertEqual([m["id"] for m in lines("peek", q.name, "--tag", "resize")], ready)
+        self.assertEqual([m["id"] for m in lines("peek", q.name, "--tag", "resize", "--group", "G")], ready[1:])
+        self.assertEqual([m["id"] for m in lines("peek", q.name, "--tag", "resize", "--state", "parked")], [parked])
+        for flags in ("--tag", ""), ("--tag", "resize", "--dry-run"), ("--tag", "resize", "--group", "G"):
+            self.assertEqual(holdfast("queue", "purge", q.name, *flags).returncode, 2)
+        self.assertEqual(lines("queue", "purge", q.name, "--tag", "resize", "--state", "parked")[0]["messages"], 1)
+        self.assertEqual(lines("queue", "purge", q.name, "--tag", "resize")[0]["messages"], 3)
+        self.assertEqual([q.stats()[state] for state in ("ready", "scheduled", "parked")], [1251, 0, 0])
+
     def test_a_redrive_names_the_parked_messages_that_it_leaves(self):
         self.q.give_up("timeout")
         self.q.give_up("timeout", "park")

@@ -9,6 +9,7 @@
  *   delay       the field is present and not null
  *   kind=a|b    it has one of these values, by name or by number; or `true`
  *   delay>5     it is a greater number
+ *   states&a    it is a sum that includes this value, as a name, a list of names or a number
  *   !TERM       the opposite
  *   list.TERM   the term holds for the record in that field, or for one of its records */
 #include "broker/gateway/doors/api/schema.h"
@@ -76,7 +77,9 @@ static const struct {
     {"op_subscribe", "credit !credit>0"},
     {"op_job_status", ONE_OF("id", "key")},
     {"op_job_wait", ONE_OF("id", "key")},
-    {"op_queue_purge", "history=true states"},
+    {"op_queue_purge",
+     "history=true states, history=true tag, history=true tag_base64, "
+     "states&acked tag, states&acked tag_base64, tag tag_base64"},
     {"op_modify",
      ONE_OF("id",
             "key") ", id cursor, delay deliver_at, !kind=reschedule delay, "
@@ -95,7 +98,7 @@ static const struct {
     {"op_freeze", ONE_SUBJECT},
     {"op_thaw", ONE_SUBJECT},
     {"op_frozen_export", ONE_OF("queue", "topic")},
-    {"op_peek", "!state=scheduled from, !state=scheduled to, group group_base64"},
+    {"op_peek", "!state=scheduled from, !state=scheduled to, " ONE_FORM},
     {"op_queue_groups", "group group_base64"},
     {"op_queue_purge_group", ONE_OF("group", "group_base64")},
     {"op_pause", "mode=none until"},
@@ -131,10 +134,27 @@ static json_t *negated(json_t *schema)
     return json_pack("{s:o}", "not", schema);
 }
 
+static json_t *of_summand(const struct field *f, const char *word)
+{
+    const int64_t bit = api_value_of_word(f, word);
+    json_t *values = json_pack("[s]", word);
+
+    CHECK(bit > 0);
+    for (int64_t sum = f->low; sum <= f->high; sum++) {
+        if ((sum & bit) != 0) {
+            (void)json_array_append_new(values, json_integer(sum));
+        }
+    }
+    /* The last schema holds only for a list with that name, because `items` ignores other types. */
+    return json_pack("{s:[{s:o}, o]}", "anyOf", "enum", values,
+                     negated(json_pack("{s:o}", "items",
+                                       negated(json_pack("{s:[s]}", "enum", word)))));
+}
+
 /* Cuts `term` into its parts. */
 static json_t *of_term(const struct record *record, char *term)
 {
-    char *rest = term + strcspn(term, ".=>");
+    char *rest = term + strcspn(term, ".=>&");
     char sign = *rest;
     const struct field *f;
     json_t *value;
@@ -148,6 +168,8 @@ static json_t *of_term(const struct record *record, char *term)
     CHECK(f != NULL);
     if (sign == '=') {
         value = of_values(f, rest + 1);
+    } else if (sign == '&') {
+        value = of_summand(f, rest + 1);
     } else if (sign == '>') {
         value = json_pack("{s:s, s:I, s:b}", "type", "number", "minimum",
                           strtoll(rest + 1, NULL, 10), "exclusiveMinimum", true);

@@ -118,8 +118,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_QUEUE_PURGE] = {
         "Queues",
         "Delete the messages of a queue",
-        "Without `states` and `before`, all messages are deleted in one step, including\n"
-        "leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request while the\n"
+        "Without `states`, `before` and `tag`, all messages are deleted in one step,\n"
+        "including leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request while the\n"
         "response has `more`.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",

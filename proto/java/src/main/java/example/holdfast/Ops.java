@@ -74,7 +74,7 @@ public final class Ops {
     }
 
     /**
-     * Delete the messages of a queue. Without states and before, all messages are deleted in one step,
+     * Delete the messages of a queue. Without states, before and tag, all messages are deleted in one step,
      * including leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the
      * request while the response has more.
      */

@@ -1942,6 +1942,14 @@ public final class Wire {
         public boolean history() { return history == null ? false : history; }
         public QueuePurgeRequest history(boolean value) { history = value; return this; }
 
+        String tag;
+        /**
+         * Only the ready, scheduled and parked messages with this tag. Not together with history or the state
+         * acked, and rejected while messages wait for the queue in a topic's history.
+         */
+        public String tag() { return tag == null ? "" : tag; }
+        public QueuePurgeRequest tag(String value) { tag = value; return this; }
+
         @Override public int operation() { return 15; }
         @Override public CountReply newReply() { return new CountReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1950,12 +1958,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, states, before, cursor, history});
+            out.begin(new Object[] {queue, states, before, cursor, history, tag});
             out.text(1, queue);
             out.unsigned(138, states);
             out.time(139, before);
             out.bytes(30, cursor);
             out.bool(353, history);
+            out.text(5, tag);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1965,6 +1974,7 @@ public final class Wire {
                 case 139 -> before = in.time();
                 case 30 -> cursor = in.bytes();
                 case 353 -> history = in.bool();
+                case 5 -> tag = in.text();
                 default -> in.skip();
             }
         }
@@ -2838,6 +2848,11 @@ public final class Wire {
         public String group() { return group == null ? "" : group; }
         public PeekRequest group(String value) { group = value; return this; }
 
+        String tag;
+        /** Only the messages with this tag. A page can then be empty too. */
+        public String tag() { return tag == null ? "" : tag; }
+        public PeekRequest tag(String value) { tag = value; return this; }
+
         @Override public int operation() { return 25; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -2846,7 +2861,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, state, cursor, limit, from, to, retry, group});
+            out.begin(new Object[] {queue, state, cursor, limit, from, to, retry, group, tag});
             out.text(1, queue);
             out.unsigned(29, state);
             out.bytes(30, cursor);
@@ -2855,6 +2870,7 @@ public final class Wire {
             out.time(44, to);
             out.bool(92, retry);
             out.text(7, group);
+            out.text(5, tag);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2867,6 +2883,7 @@ public final class Wire {
                 case 44 -> to = in.time();
                 case 92 -> retry = in.bool();
                 case 7 -> group = in.text();
+                case 5 -> tag = in.text();
                 default -> in.skip();
             }
         }
