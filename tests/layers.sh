@@ -198,4 +198,12 @@ if [ -d broker/gateway/doors/rocketmq ]; then
     done < <(grep -rnE --include='*.[ch]' "$variable" broker/gateway/doors/rocketmq | grep -vE "$constant")
 fi
 
+# message.h defines what tells the state of a job, and message.c stores it.
+if [ -d raftlog/machine ]; then
+    while IFS=: read -r file line _; do
+        refuse "$file:$line" "only raftlog/machine/standing.c and standing.h may read the flags that tell a job's state"
+    done < <(grep -rnE --include='*.[ch]' 'SLOT_RETRY|SLOT_LAPSED|slot(->|\.)cause' raftlog broker |
+        grep -vE '^raftlog/machine/(standing|message)\.[ch]:')
+fi
+
 exit $bad
