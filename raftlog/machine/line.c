@@ -1,7 +1,8 @@
 /* line.c: the line of a queue.
  *
  * It is read as parts that are in order by themselves: the messages without a group and
- * the heads, with a filter one such pair for each of its tags. Of each part the first
+ * the heads, with a filter one such pair for each of its tags. Beside each part of heads
+ * may be one of candidates, and a message can be in both. Of each part the first
  * is known, of each priority if they are told apart; it is read again only after it
  * left. */
 #include "raftlog/machine/line.h"
@@ -13,9 +14,11 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/routing/tags.h"
 
+enum part_kind { PART_PLAIN, PART_HEADS, PART_CANDIDATES };
+
 struct line_part {
     struct slice tag; /* data NULL: whatever they have */
-    bool heads;
+    enum part_kind kind;
     bool stale;
     struct spot *first; /* one for each row */
 };
@@ -35,10 +38,10 @@ static bool has_turn_before(const struct queue *q, const struct spot *a,
         int64_t x = a->is_head ? a->at : (int64_t)q->plain_turn;
         int64_t y = b->is_head ? b->at : (int64_t)q->plain_turn;
 
-        if (x != y || a->group == 0 || b->group == 0) {
+        if (x != y || (a->group == 0 && b->group == 0)) {
             return x < y;
         }
-        /* The candidates of one group share its turn. */
+        /* The candidates of one group share its turn. Its head has the position 0 here. */
         return a->position_ms != b->position_ms ? a->position_ms < b->position_ms : a->id < b->id;
     }
     return a->at != b->at ? a->at < b->at : a->id < b->id;
@@ -98,13 +101,19 @@ static bool goes_before(struct machine *m, const struct queue *q, const struct s
 
 /* ---- parts ---- */
 
-static bool add_part(struct line *l, struct slice tag, bool heads)
+static bool add_part(struct line *l, struct slice tag, enum part_kind kind)
 {
     struct line_part *part = &l->parts[l->count++];
 
-    *part = (struct line_part){.tag = tag, .heads = heads, .stale = true};
+    *part = (struct line_part){.tag = tag, .kind = kind, .stale = true};
     part->first = apply_array(l->m, l->rows, sizeof *part->first);
     return part->first != NULL;
+}
+
+static bool add_groups(struct line *l, struct slice tag)
+{
+    return add_part(l, tag, PART_HEADS) &&
+           (!l->has_candidates || add_part(l, tag, PART_CANDIDATES));
 }
 
 static bool add_tag(struct line *l, struct slice tag, bool with_heads)
@@ -114,7 +123,7 @@ static bool add_tag(struct line *l, struct slice tag, bool with_heads)
             return true; /* named twice */
         }
     }
-    return add_part(l, tag, false) && (!with_heads || add_part(l, tag, true));
+    return add_part(l, tag, PART_PLAIN) && (!with_heads || add_groups(l, tag));
 }
 
 bool line_open(struct line *l, struct machine *m, const struct queue *q,
@@ -133,7 +142,7 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
     while (!open && filter_next(&rest, &tag)) {
         tags++;
     }
-    l->parts = apply_array(m, open ? 2 : 2 * tags, sizeof *l->parts);
+    l->parts = apply_array(m, (l->has_candidates ? 3 : 2) * (open ? 1 : tags), sizeof *l->parts);
     if (l->parts == NULL) {
         return false;
     }
@@ -146,28 +155,28 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
             return false;
         }
     }
-    return !whole || add_part(l, (struct slice){NULL, 0}, true);
+    return !whole || add_groups(l, (struct slice){NULL, 0});
 }
 
 /* The first of a part, from a priority on. */
 static struct spot first_from(struct line *l, const struct line_part *part,
                               uint32_t priority)
 {
-    struct spot one = {.is_head = part->heads};
+    struct spot one = {.is_head = part->kind != PART_PLAIN};
     uint8_t from[READY_KEY_BYTES];
     struct slice key;
     struct slice value;
 
-    if (part->heads && l->q->heads == 0) {
+    if (one.is_head && l->q->heads == 0) {
         return one;
     }
-    if (part->heads && l->has_candidates) {
+    if (part->kind == PART_CANDIDATES) {
         return candidate_first(l, part->tag, priority);
     }
     if (part->tag.data != NULL) {
-        return tags_first(l->m, l->q->number, part->tag, part->heads, priority);
+        return tags_first(l->m, l->q->number, part->tag, one.is_head, priority);
     }
-    if (store_seek_within(l->m->store, part->heads ? TREE_HEAD : TREE_READY,
+    if (store_seek_within(l->m->store, one.is_head ? TREE_HEAD : TREE_READY,
                           ready_key(from, l->q->number, priority, 0, 0), &key, &value)) {
         one.found = true;
         one.priority = bytes_get_u32(key.data + 4);
@@ -241,6 +250,8 @@ bool line_next(struct line *l, struct spot *out)
             l->last = part;
         }
     }
+    best.is_single = l->has_candidates;
+    l->last_id = best.id;
     *out = best;
     return best.found && !l->cut_short && store_status(l->m->store) == HF_OK;
 }
@@ -322,12 +333,20 @@ bool line_after(struct machine *m, const struct queue *q, const struct spot *bou
     return out->found && store_status(m->store) == HF_OK;
 }
 
-/* The group's other candidates are outdated if it has closed or got a new turn. */
+static bool is_outdated(const struct line *l, const struct group *g, const struct spot *one)
+{
+    return g->known && (one->group == 0 ? one->id == g->head_id
+                                        : one->group == g->number &&
+                                              !candidate_is_current(l->q, g, one));
+}
+
+/* The message that was given last may be in a second part. The head and the other candidates of its
+ * group are outdated if that has closed or got a new turn. */
 static void review_candidates(struct line *l, const struct group *g)
 {
-    for (struct line_part *part = l->parts; g->known && part < l->parts + l->count; part++) {
+    for (struct line_part *part = l->parts; part < l->parts + l->count; part++) {
         for (const struct spot *one = part->first; one < part->first + l->rows; one++) {
-            part->stale |= one->group == g->number && !candidate_is_current(l->q, g, one);
+            part->stale |= one->found && (one->id == l->last_id || is_outdated(l, g, one));
         }
     }
 }
@@ -341,7 +360,6 @@ void line_moved(struct line *l, struct slice group)
     group_load(l->m, l->q, group, &g);
     if (l->has_candidates) {
         review_candidates(l, &g);
-        return;
     }
     if (g.open && g.head_tagged &&
         message_field(l->m->store, g.head_id, FIELD_TAG, copy, sizeof copy, &tag) !=
@@ -351,8 +369,8 @@ void line_moved(struct line *l, struct slice group)
     for (uint32_t i = 0; g.open && i < l->count; i++) {
         struct line_part *part = &l->parts[i];
 
-        if (part->heads && (part->tag.data == NULL ||
-                            (tag.data != NULL && slice_equal(part->tag, tag)))) {
+        if (part->kind == PART_HEADS &&
+            (part->tag.data == NULL || (tag.data != NULL && slice_equal(part->tag, tag)))) {
             part->stale = true;
         }
     }

@@ -8,7 +8,7 @@
  * With a filter the line is the same one without those whose tag does not pass
  * (tags.h): what remains keeps its order, and nothing else is looked at.
  *
- * If the groups have no order, line_next gives their candidates instead of their heads
+ * If the groups have no order, line_next gives their candidates as well as their heads
  * (lease/candidate.h). */
 #ifndef HF_RAFTLOG_LINE_H
 #define HF_RAFTLOG_LINE_H
@@ -25,6 +25,7 @@ struct spot {
     /* Only for a candidate, which counts as a head: the number of its group, and its position. */
     uint64_t group;
     int64_t position_ms;
+    bool is_single; /* The next of its group may not follow it, because the line has candidates. */
 };
 
 struct line {
@@ -34,6 +35,7 @@ struct line {
     uint32_t count;
     uint32_t rows;          /* priorities that are told apart: one, or all with aging */
     struct line_part *last; /* where the last one came from */
+    uint64_t last_id;
     bool has_candidates;
     uint32_t moves; /* How many outdated candidates it has moved. */
     bool cut_short; /* The entry's allowance does not cover a further move. */

@@ -260,6 +260,9 @@ static void take_of_group(struct taking *t, struct queue *q, const struct group 
         if (!take_here(t, q, key, value)) {
             break;
         }
+        if (room.is_single) {
+            break;
+        }
         if (t->count > begin && (t->claims[t->count - 1].slot.flags & SLOT_TENANT) != 0) {
             break; /* A tenant has no runs, so a queue without `fair` delivers by age. */
         }
@@ -277,18 +280,19 @@ static void take_of_group(struct taking *t, struct queue *q, const struct group 
     }
 }
 
-/* A candidate is taken alone, because the next message may be that of any group. */
+/* In a line with candidates, each message is taken alone, because the next may be that of any
+ * group. */
 static struct group_room room_of(const struct taking *t, const struct queue *q,
                                  const struct group *g, const struct spot *head)
 {
-    if (head->group == 0) {
+    if (!head->is_single) {
         return group_room(t->m, q, g, t->a->request->receive.independent);
     }
     return (struct group_room){.count = 1,
                                .from_ms = head->position_ms,
-                               .from_id = head->id,
-                               .position_ms = head->position_ms,
-                               .id = head->id + 1};
+                               .from_id = head->group != 0 ? head->id : 0,
+                               .position_ms = INT64_MAX,
+                               .is_single = true};
 }
 
 static void take_run(struct taking *t, struct queue *q, struct line *line,

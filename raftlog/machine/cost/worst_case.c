@@ -37,21 +37,21 @@ static const struct cost one_deletion = {.reads = 2, .writes = 1};
  * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. Its queue
  * keeps a history, which notes its attempts, and then records it under each key. It is a part of
  * a bundle, which counts it anew. Its group has no order, and wakes candidates when it opens.
- * It enters or leaves the index of returned.h. */
+ * The next message of that group becomes a member (candidate.h). It enters or leaves the index of returned.h. */
 static const struct cost message_change = {
-    .reads = 170, .writes = 106, .written_bytes = 22 * KIB, .memory_bytes = 512};
+    .reads = 186, .writes = 118, .written_bytes = 24 * KIB, .memory_bytes = 512};
 
 /* Enter a new message or copy into its indexes, without its body. */
 static const struct cost message_entry = {
-    .reads = 48, .writes = 38, .written_bytes = 5 * KIB, .memory_bytes = 0};
+    .reads = 56, .writes = 46, .written_bytes = 6 * KIB, .memory_bytes = 0};
 
 /* The place of a batch entry in the request and in the response, with an error text. */
 static const struct cost batch_entry = {.memory_bytes = 2 * KIB};
 
 /* One group is opened or closed: its record, its head, the tag of its head, and the candidates that
- * it wakes. */
+ * it wakes or adds. */
 static const struct cost group_review = {
-    .reads = 24, .writes = 19, .written_bytes = 3 * KIB};
+    .reads = 30, .writes = 27, .written_bytes = 4 * KIB};
 
 /* A queue's attributes are stored, with its labels. */
 static const struct cost queue_record = {.writes = 2,
@@ -199,9 +199,9 @@ static struct cost deliveries(uint64_t count)
  * The allowance pays for all but the first few that it must move. */
 static struct cost line_search(struct slice filter, uint64_t messages)
 {
-    const uint64_t lines = 2 * (uint64_t)(filter.len / 3 + 1);
+    const uint64_t lines = 3 * (uint64_t)(filter.len / 3 + 1);
 
-    return (struct cost){.reads = 2 * (lines + 2 * messages + 3) * (LIMIT_PRIORITY + 1),
+    return (struct cost){.reads = 2 * (lines + 3 * messages + 3) * (LIMIT_PRIORITY + 1),
                          .writes = 9,
                          .written_bytes = 2 * KIB,
                          .memory_bytes = lines * KIB};

@@ -305,10 +305,6 @@ static void remove_member(struct machine *m, const struct queue *q,
     uint8_t key[CANDIDATE_KEY_MAX];
     struct member next;
 
-    if (!load_member(m, q, one)) {
-        store_expect(m->store, (q->flags & QUEUE_CANDIDATES_PARTIAL) != 0);
-        return;
-    }
     withdraw(m, q, one);
     (void)store_delete(m->store, TREE_HEAD, member_key(key, q, KIND_MEMBER, one));
     if (one->at != AT_BEHIND && find_first(m, q, one, &next)) {
@@ -316,24 +312,55 @@ static void remove_member(struct machine *m, const struct queue *q,
     }
 }
 
+/* Empty if the message has no tag. */
+static struct slice read_tag(struct machine *m, const struct group_member *message,
+                             uint8_t copy[LIMIT_TAG])
+{
+    struct slice tag = {0};
+
+    if (message->is_tagged) {
+        store_expect(m->store, message_field(m->store, message->id, FIELD_TAG, copy,
+                                             LIMIT_TAG, &tag) == HF_OK &&
+                                   tag.len <= LIMIT_TAG);
+    }
+    return store_status(m->store) == HF_OK ? tag : (struct slice){0};
+}
+
 /* The message in each of its classes. Returns how many there are. */
 static uint32_t members_of(struct machine *m, uint64_t group,
                            const struct group_member *message, struct member out[2])
 {
     uint8_t copy[LIMIT_TAG];
-    struct slice tag = {0};
+    const struct slice tag = read_tag(m, message, copy);
 
-    out[0] = member_of(group, tag, message);
-    if (message->is_tagged) {
-        store_expect(m->store, message_field(m->store, message->id, FIELD_TAG, copy,
-                                             sizeof copy, &tag) == HF_OK &&
-                                   tag.len <= LIMIT_TAG);
-    }
-    if (tag.len == 0 || store_status(m->store) != HF_OK) {
-        return 1;
-    }
+    out[0] = member_of(group, (struct slice){0}, message);
     out[1] = member_of(group, tag, message);
-    return 2;
+    return tag.len == 0 ? 1 : 2;
+}
+
+/* The mix of a group whose ready messages are all like this one. */
+static uint64_t mix_of(struct machine *m, const struct group_member *message)
+{
+    uint8_t copy[LIMIT_TAG];
+    const struct slice tag = read_tag(m, message, copy);
+    uint64_t hash = machine_mix(tag.len, (uint64_t)message->rank << 32);
+
+    for (uint32_t i = 0; i < tag.len; i++) {
+        hash = machine_mix(hash, tag.data[i]);
+    }
+    return hash | 2U;
+}
+
+/* Note a ready message in the mix of its group. Returns whether the group is mixed. */
+static bool note_mix(struct machine *m, struct group *g,
+                     const struct group_member *message)
+{
+    if (g->mix != CANDIDATE_MIXED) {
+        const uint64_t mix = mix_of(m, message);
+
+        g->mix = g->mix == 0 || g->mix == mix ? mix : CANDIDATE_MIXED;
+    }
+    return g->mix == CANDIDATE_MIXED;
 }
 
 static void add_message(struct machine *m, const struct queue *q, const struct group *g,
@@ -357,28 +384,85 @@ static bool is_kept(const struct queue *q)
     return (q->flags & QUEUE_CANDIDATES) != 0;
 }
 
-void candidate_enter(struct machine *m, struct queue *q, const struct group *g,
-                     const struct group_member *message)
+void candidate_include(struct machine *m, const struct queue *q, struct group *g,
+                       const struct group_member *message)
 {
-    if (q->grouped ==
-        1) { /* There is no backlog to index, or to remove from the index. */
-        q->flags &= ~(QUEUE_CANDIDATES | QUEUE_CANDIDATES_PARTIAL);
-        q->flags |= is_wanted(m, q) ? QUEUE_CANDIDATES : 0;
-    }
-    if (is_kept(q)) {
+    struct member one = member_of(g->number, (struct slice){0}, message);
+
+    if (is_kept(q) && !load_member(m, q, &one)) {
+        g->mix = CANDIDATE_MIXED;
         add_message(m, q, g, message);
     }
 }
 
-void candidate_leave(struct machine *m, struct queue *q, const struct group *g,
+/* The message after this one may have relied on the one that used to precede it. */
+static void include_next(struct machine *m, const struct queue *q, struct group *g,
+                         const struct group_member *message)
+{
+    uint8_t from[GROUPED_KEY_BYTES];
+    struct slice key;
+    struct slice value;
+    struct slot slot;
+
+    (void)grouped_key(from, q->number, g->number, message->position_ms,
+                      message->id + 1);
+    if (store_seek_within(m->store, TREE_READY, slice_of(from, sizeof from), &key,
+                          &value) &&
+        key.len == sizeof from && bytes_get_u64(key.data + 4) == g->number &&
+        place_slot(m, value, &slot)) {
+        const struct group_member next =
+            group_member_of(bytes_get_u64(key.data + key.len - 8), &slot);
+
+        candidate_include(m, q, g, &next);
+    }
+}
+
+void candidate_enter(struct machine *m, struct queue *q, struct group *g,
                      const struct group_member *message)
 {
-    struct member members[2];
-    const uint32_t count = is_kept(q) ? members_of(m, g->number, message, members) : 0;
+    /* With the first message, there is no backlog to index or to remove from the index. */
+    if (q->grouped == 1) {
+        q->flags &= ~(QUEUE_CANDIDATES | QUEUE_CANDIDATES_PARTIAL);
+        q->flags |= is_wanted(m, q) ? QUEUE_CANDIDATES : 0;
+    }
+    if (is_kept(q) && note_mix(m, g, message)) {
+        add_message(m, q, g, message);
+        include_next(m, q, g, message);
+    }
+}
 
-    for (uint32_t i = 0; i < count; i++) {
+static void forget_reminder(struct machine *m, const struct queue *q, uint64_t group)
+{
+    uint8_t key[GROUP_BYTES];
+
+    (void)store_delete(m->store, TREE_HEAD,
+                       group_prefix(key, q->number, KIND_REMINDER, group));
+}
+
+static void remove_message(struct machine *m, const struct queue *q, struct group *g,
+                           const struct group_member *message)
+{
+    struct member members[2];
+    const uint32_t count = members_of(m, g->number, message, members);
+
+    include_next(m, q, g, message);
+    for (uint32_t i = 0; i < count && load_member(m, q, &members[i]); i++) {
         remove_member(m, q, g, &members[i]);
+    }
+}
+
+void candidate_leave(struct machine *m, struct queue *q, struct group *g,
+                     const struct group_member *message)
+{
+    if (g->mix == CANDIDATE_MIXED) {
+        remove_message(m, q, g, message);
         queue_touch(&m->queues, q); /* A waiting receive may want the next candidate. */
+        if (g->ready == 0) {
+            forget_reminder(m, q, g->number);
+        }
+    }
+    if (g->ready == 0) {
+        g->mix = 0;
     }
 }
 
@@ -412,20 +496,12 @@ static void remind(struct machine *m, const struct queue *q, const struct group 
               slice_of(value, 8 + name.len));
 }
 
-static void forget_reminder(struct machine *m, const struct queue *q, uint64_t group)
-{
-    uint8_t key[GROUP_BYTES];
-
-    (void)store_delete(m->store, TREE_HEAD,
-                       group_prefix(key, q->number, KIND_REMINDER, group));
-}
-
 void candidate_follow_group(struct machine *m, const struct queue *q,
                             const struct group *g)
 {
     struct member one;
 
-    if (!is_kept(q)) {
+    if (g->mix != CANDIDATE_MIXED) {
         return;
     }
     if (!g->open) {
@@ -448,34 +524,45 @@ static bool is_due(const struct machine *m, const struct queue *q)
     return is_wanted(m, q) && !is_kept(q) && q->grouped > 0;
 }
 
-void candidate_index(struct machine *m, const struct queue *q, uint64_t id,
+void candidate_index(struct machine *m, struct queue *q, uint64_t id,
                      const struct slot *slot)
 {
     const struct group_member message = group_member_of(id, slot);
     struct group g;
+    uint64_t before;
 
-    if (group_load_of(m, q, id, &g)) {
+    if (!group_load_of(m, q, id, &g)) {
+        return;
+    }
+    before = g.mix;
+    if (note_mix(m, &g, &message)) {
         add_message(m, q, &g, &message);
+    }
+    if (g.mix != before ||
+        g.head_id == id) { /* The head must follow the attributes too. */
+        group_update(m, q, &g, false);
     }
 }
 
 /* False: the allowance did not cover all messages. */
-static bool index_backlog(struct machine *m, const struct queue *q)
+static bool index_backlog(struct machine *m, struct queue *q)
 {
     uint8_t from[GROUPED_KEY_BYTES];
     struct slice key;
     struct slice value;
     struct slot slot;
 
-    for (bool more = store_seek_within(
-             m->store, TREE_READY, grouped_key(from, q->number, 0, 0, 0), &key, &value);
-         more && place_slot(m, value, &slot);
-         more = store_next_within(m->store, TREE_READY, &key, &value)) {
+    (void)grouped_key(from, q->number, 0, 0, 0);
+    while (store_seek_within(m->store, TREE_READY, slice_of(from, sizeof from), &key,
+                             &value) &&
+           key.len == sizeof from && place_slot(m, value, &slot)) {
         const uint64_t id = bytes_get_u64(key.data + key.len - 8);
 
         if (!allowance_take(m, 1)) {
             return false;
         }
+        (void)grouped_key(from, q->number, bytes_get_u64(key.data + 4),
+                          slot.position_ms, id + 1);
         if (!place_is_purged(q, id, &slot)) {
             candidate_index(m, q, id, &slot);
         }
@@ -605,6 +692,8 @@ bool candidate_may_pass(struct machine *m, const struct queue *q, struct slice f
 struct check {
     struct machine *m;
     uint32_t queue; /* That of the last record. */
+    uint64_t group; /* That of the last ready message. */
+    uint64_t mix;   /* That message's mix_of. */
 };
 
 /* Load the group of a member. False: it is no ready message of that group, with that rank and tag. */
@@ -637,7 +726,8 @@ static bool is_member_right(struct machine *m, const struct queue *q,
     struct slice value;
     struct group g;
 
-    if (!is_ready(m, q, one, &g) || !find_first(m, q, one, &first)) {
+    if (!is_ready(m, q, one, &g) || g.mix != CANDIDATE_MIXED ||
+        !find_first(m, q, one, &first)) {
         return false;
     }
     if (first.id != one->id || one->at == AT_BEHIND) {
@@ -663,7 +753,8 @@ static bool is_record_right(struct machine *m, const struct queue *q, struct sli
 
     if (key.data[4] == KIND_REMINDER) {
         group_load(m, q, slice_of(value.data + 8, value.len - 8), &g);
-        return g.open && g.number == bytes_get_u64(key.data + KIND_BYTES);
+        return g.open && g.mix == CANDIDATE_MIXED &&
+               g.number == bytes_get_u64(key.data + KIND_BYTES);
     }
     one = decode(key, value);
     if (key.data[4] == KIND_MEMBER) {
@@ -700,14 +791,35 @@ static int check_record(void *ctx, struct slice key, struct slice value)
                : HF_E_CORRUPT;
 }
 
+/* Has a ready message the records that it needs? The messages come in the order of their keys. */
+static bool is_covered(struct check *c, const struct queue *q, const struct group *g,
+                       const struct group_member *message)
+{
+    const uint64_t mix = mix_of(c->m, message);
+    const bool needs_records = g->number == c->group && mix != c->mix;
+    struct member members[2];
+    const uint32_t count = members_of(c->m, g->number, message, members);
+    uint32_t stored = 0;
+
+    c->group = g->number;
+    c->mix = mix;
+    if (g->mix != CANDIDATE_MIXED) {
+        return g->mix == mix;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        stored += load_member(c->m, q, &members[i]);
+    }
+    return stored == count || (stored == 0 && !needs_records);
+}
+
 static int check_ready(void *ctx, struct slice key, struct slice value)
 {
     struct check *c = ctx;
     const struct queue *q = queue_of(c, key);
     const uint64_t id = bytes_get_u64(key.data + key.len - 8);
     struct group_member message;
-    struct member members[2];
     struct slot slot;
+    struct group g;
 
     if (key.len != GROUPED_KEY_BYTES || q == NULL || !is_kept(q) ||
         slot_decode(value, &slot) != HF_OK || place_is_purged(q, id, &slot)) {
@@ -717,14 +829,9 @@ static int check_ready(void *ctx, struct slice key, struct slice value)
         return (q->flags & QUEUE_SWEEPING) != 0 ? HF_OK : HF_E_CORRUPT;
     }
     message = group_member_of(id, &slot);
-    for (uint32_t left =
-             members_of(c->m, bytes_get_u64(key.data + 4), &message, members);
-         left > 0; left--) {
-        if (!load_member(c->m, q, &members[left - 1])) {
-            return HF_E_CORRUPT;
-        }
-    }
-    return HF_OK;
+    return group_load_of(c->m, q, id, &g) && is_covered(c, q, &g, &message)
+               ? HF_OK
+               : HF_E_CORRUPT;
 }
 
 int candidate_verify(struct machine *m, struct store_view *view, char *why, size_t size)

@@ -3,7 +3,14 @@
  * The head of a group is its oldest ready message. With group_order=none, a receive may want any
  * other one. So the ready messages of a group are sorted into classes: one for each priority, and
  * one for each pair of a tag and a priority. A message with a tag is in two. The first message of a
- * class is its candidate, and a receive searches the candidates instead of the heads (line.h).
+ * class is its candidate, and a receive searches the candidates beside the heads (line.h).
+ *
+ * A message needs no record in its classes if it is the first of its group, or if the one before it
+ * has the same rank and tag, which then always goes first. So a group whose ready messages are all
+ * alike has no records, and costs what an ordered one does. The `mix` in the group's record is then a
+ * hash of that rank and tag, or 0 without a ready message. The first message that differs makes the
+ * group MIXED until none is ready. Each message that enters a mixed group becomes a member of its
+ * classes, and so does the next message of the group whenever one enters or leaves.
  *
  * A group can have any number of tags, so its candidates do not follow it when it closes or gets a
  * new turn. They stay where they are, which is never too far back. A receive that meets an outdated
@@ -25,11 +32,12 @@
  * A queue with these records is QUEUE_CANDIDATES. If it gets an order again, it keeps them until
  * none of its grouped messages is ready. A backlog without them is indexed when `group_order` is set,
  * or by the first receive at level 11. What exceeds the entry's allowance is left to a sweep.
- * Meanwhile the queue is QUEUE_CANDIDATES_PARTIAL, and receives still search its heads.
+ * Meanwhile the queue is QUEUE_CANDIDATES_PARTIAL, and receives search only its heads.
  *
- * I38: each member is a ready message of its group, and none is missing unless the index is partial.
- *      Exactly the first of each class is a candidate. One that rests has a closed group or a
- *      reminder, and only open groups have reminders. */
+ * I38: each member is a ready message of a mixed group. Unless the index is partial, none that needs
+ *      a record lacks it, and each `mix` is right. Exactly the first member of each class is a
+ *      candidate. One that rests has a closed group or a reminder, and only open groups have
+ *      reminders. */
 #ifndef HF_RAFTLOG_CANDIDATE_H
 #define HF_RAFTLOG_CANDIDATE_H
 
@@ -37,10 +45,11 @@
 #include "raftlog/machine/line.h"
 
 #define LEVEL_CANDIDATES    11U
+#define CANDIDATE_MIXED     1U /* No hash has this value. */
 #define CANDIDATE_KEY_MAX   (4U + 1U + 8U + 1U + LIMIT_TAG + 20U)
 #define CANDIDATE_VALUE_MAX (16U + LIMIT_GROUP)
 
-/* Do receives search the candidates of this queue instead of its heads? */
+/* Do receives search the candidates of this queue beside its heads? */
 static inline bool candidate_is_in_use(const struct queue *q)
 {
     return !group_keeps_order(q) &&
@@ -51,11 +60,14 @@ static inline bool candidate_is_in_use(const struct queue *q)
 /* ---- keeping the index ---- */
 
 /* A message has become READY in its group, or is no longer. `g` and the queue count it so already,
- * and the message still has its record. */
-void candidate_enter(struct machine *m, struct queue *q, const struct group *g,
+ * and the message still has its record. These three may change `g`, which the caller stores. */
+void candidate_enter(struct machine *m, struct queue *q, struct group *g,
                      const struct group_member *message);
-void candidate_leave(struct machine *m, struct queue *q, const struct group *g,
+void candidate_leave(struct machine *m, struct queue *q, struct group *g,
                      const struct group_member *message);
+/* Make a READY message a member even if it needs no record. */
+void candidate_include(struct machine *m, const struct queue *q, struct group *g,
+                       const struct group_member *message);
 /* The group has just opened or closed. */
 void candidate_follow_group(struct machine *m, const struct queue *q,
                             const struct group *g);
@@ -64,7 +76,7 @@ void candidate_follow_group(struct machine *m, const struct queue *q,
  * that it has. */
 void candidate_prepare(struct machine *m, struct queue *q, bool has_fair_changed);
 /* For the sweep of a partial index: add or renew one grouped READY message that is not purged. */
-void candidate_index(struct machine *m, const struct queue *q, uint64_t id,
+void candidate_index(struct machine *m, struct queue *q, uint64_t id,
                      const struct slot *slot);
 
 /* ---- receives ---- */

@@ -70,6 +70,7 @@ bool group_decode(const struct queue *q, struct slice value, struct group *out)
     out->head_at = bytes_get_i64(at + 40);
     out->head_id = bytes_get_u64(at + 48);
     out->set_aside = value.len == GROUP_RECORD_BYTES_MAX ? bytes_get_u32(at + 56) : 0;
+    out->mix = value.len == GROUP_RECORD_BYTES_MAX ? bytes_get_u64(at + 60) : 0;
     return true;
 }
 
@@ -147,8 +148,9 @@ static void write_record(struct machine *m, const struct queue *q, const struct 
     bytes_put_i64(at + 40, g->head_at);
     bytes_put_u64(at + 48, g->head_id);
     bytes_put_u32(at + 56, g->set_aside);
+    bytes_put_u64(at + 60, g->mix);
     store_put(m->store, TREE_GROUP, group_key(g),
-              slice_of(at, g->set_aside != 0 ? sizeof at : GROUP_RECORD_BYTES));
+              slice_of(at, g->set_aside != 0 || g->mix != 0 ? sizeof at : GROUP_RECORD_BYTES));
 }
 
 /* ---- open and closed ---- */
@@ -306,7 +308,10 @@ void group_update(struct machine *m, struct queue *q, struct group *g, bool to_t
         } else if (g->independent) {
             int64_t since_ms =
                 g->open && !g->in_turn && !to_the_end ? g->head_at : m->now_ms + 1;
+            const struct group_member head = {now.head_id, now.head_at, now.head_priority,
+                                              now.head_tagged};
 
+            candidate_include(m, q, &now, &head); /* It keeps its position as a candidate. */
             now.head_at = since_ms > now.head_at ? since_ms : now.head_at;
         }
     }
@@ -503,6 +508,7 @@ bool group_find_ready(struct machine *m, const struct queue *q, uint64_t id,
 void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct slot *slot,
                  struct place place, struct slice value)
 {
+    const struct group_member message = group_member_of(id, slot);
     uint8_t key[GROUPED_KEY_BYTES];
     uint8_t word[16];
     struct group g;
@@ -523,6 +529,7 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
                   chore_key(key, q->number, slot->position_ms, id), slice_of(word, 8));
         q->grouped++;
         g.ready++;
+        candidate_enter(m, q, &g, &message);
         break;
     case MESSAGE_LEASED:
         bytes_put_i64(word + 8, place.due_ms);
@@ -545,11 +552,6 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
         break;
     }
     settle(m, q, &g);
-    if (place.state == MESSAGE_READY) {
-        const struct group_member message = group_member_of(id, slot);
-
-        candidate_enter(m, q, &g, &message);
-    }
 }
 
 bool group_exit_begin(struct machine *m, const struct queue *q, enum message_state state,
@@ -612,10 +614,10 @@ void group_leave(struct machine *m, struct queue *q, enum message_state state,
     store_expect(m->store, g.known && *count > 0);
     --*count;
     g.has_run = g.has_run && g.leased > 0;
-    settle(m, q, &g);
     if (state == MESSAGE_READY) {
         candidate_leave(m, q, &g, message);
     }
+    settle(m, q, &g);
 }
 
 /* ---- runs ---- */

@@ -23,7 +23,8 @@
  *     4  u32 ready   8  u32 leased   12  u32 waiting for a retry   16  u32 parked
  *    20  u32 priority of its head    24  u64 number    32  u64 floor
  *    40  i64 at, of its head    48  u64 id of its head
- *    56  u32 how many of the parked ones are set aside (level 11); left out if there is none
+ *    56  u32 how many of the parked ones are set aside    60  u64 its mix (candidate.h)
+ *        These two are from level 11, and are left out if both are 0.
  *
  * A group is open, and has a head, when it has a READY message and nothing holds it
  * back: no message of it blocks it (standing.h); fewer leases are out than
@@ -57,7 +58,7 @@
 #define GROUPED_KEY_BYTES 28u
 #define GROUPED_BIT 0x80000000u
 #define GROUP_RECORD_BYTES 56u
-#define GROUP_RECORD_BYTES_MAX 60u
+#define GROUP_RECORD_BYTES_MAX 68u
 #define GROUP_KEY_MAX (4u + LIMIT_GROUP)
 #define HELD_KEY_BYTES 28u
 
@@ -79,6 +80,7 @@ struct group {
     uint32_t head_priority;
     int64_t head_at;
     uint64_t head_id;
+    uint64_t mix; /* What its READY messages have in common (candidate.h). */
 };
 
 /* The key of its record, and its name. Both borrow from `g`. */
@@ -190,6 +192,7 @@ struct group_room {
     uint64_t id;
     int64_t from_ms;
     uint64_t from_id;
+    bool is_single; /* No other message takes the place of one that has expired. */
 };
 
 struct group_room group_room(struct machine *m, const struct queue *q,

@@ -56,27 +56,30 @@ static uint32_t walk_line(struct reads *r, const struct demand *demand,
     const struct queue *q = demand->queue;
     struct walk plain = walk_of(r, q, WALK_RECEIVE, demand->messages, window);
     struct walk grouped;
+    struct walk candidates;
     uint8_t key[TAGS_KEY_MAX];
     const struct slice prefix = prefix_of(key, q->number, tag);
 
     plain.needed_bytes *= demand->receives;
     plain.longest_run = demand->longest_run;
     grouped = plain;
+    candidates = plain;
     if (q->ready > q->grouped) {
         walk_index(&plain, tag.len > 0 ? TREE_TAGGED : TREE_READY, prefix, prefix.len,
                    UINT64_MAX);
     }
     if (q->heads > 0 && candidate_is_in_use(q)) {
-        walk_groups(&grouped, TREE_HEAD,
+        walk_groups(&candidates, TREE_HEAD,
                     candidate_prefix((uint8_t[CANDIDATE_KEY_MAX]){0}, q->number,
                                      demand->whole_groups ? (struct slice){0} : tag));
-    } else if (q->heads > 0 && tag.len > 0 && !demand->whole_groups) {
+    }
+    if (q->heads > 0 && tag.len > 0 && !demand->whole_groups) {
         walk_groups(&grouped, TREE_TAGGED,
                     prefix_of(key, q->number | GROUPED_BIT, tag));
     } else if (q->heads > 0) {
         walk_groups(&grouped, TREE_HEAD, slice_of(key, 4));
     }
-    return (uint32_t)(plain.messages + grouped.messages);
+    return (uint32_t)(plain.messages + MAX(grouped.messages, candidates.messages));
 }
 
 uint32_t reads_of_receives(struct reads *r, const struct demand *demand,

@@ -250,7 +250,7 @@ static void load_members(struct walk *w, uint64_t id, const struct slot *slot)
 
     if (!has_field(w, id, (slot->flags & SLOT_TENANT) != 0 ? FIELD_TENANT : FIELD_GROUP,
                    copy, sizeof copy, &field) ||
-        !walk_group(w, field, &g)) {
+        !walk_group(w, field, &g) || g.mix != CANDIDATE_MIXED) {
         return;
     }
     (void)load_key(

@@ -251,6 +251,46 @@ more_outdated_candidates_than_an_entry_may_move_take_two_receives(void **state)
     assert_string_equal(take(r, "a", 1), "1");
 }
 
+/* ---- jobs that are all alike ---- */
+
+static uint64_t writes_for_jobs(struct rig *r, const char *tag)
+{
+    const uint64_t before = r->machine->cost_total.writes;
+
+    for (uint32_t i = 0; i < 20; i++) {
+        put(r, i % 2 == 0 ? "g" : "h", tag, 0, "-");
+    }
+    assert_int_equal(strlen(work(r, tag != NULL ? tag : "", 20)), 20);
+    return r->machine->cost_total.writes - before;
+}
+
+static void jobs_alike_take_no_more_writes_than_in_ordered_groups(void **state)
+{
+    struct rig *r = *state;
+    uint64_t ordered;
+
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    ordered = writes_for_jobs(r, NULL) + writes_for_jobs(r, "a");
+    assert_int_equal(rig_set_text(r, "q", "group_order", "none"), HF_OK);
+    assert_in_range(writes_for_jobs(r, NULL) + writes_for_jobs(r, "a"), 1, ordered);
+}
+
+static void jobs_alike_pass_another_tag_that_comes_between_them(void **state)
+{
+    struct rig *r = *state;
+    struct op_message *other;
+
+    put(r, "g", "new", 0, "n");
+    other = only_message(receive(r, "", 1));
+    put(r, "g", "a", 0, "1");
+    put(r, "g", "a", 0, "2");
+    put(r, "g", "a", 0, "3");
+    assert_int_equal(
+        rig_settle(r, "q", SETTLE_RELEASE, other->receipt, 0)->error.status, HF_OK);
+    assert_string_equal(work(r, "a", 9), "123");
+    assert_string_equal(work(r, "", 9), "n");
+}
+
 /* ---- a backlog ---- */
 
 static void put_backlog(struct rig *r, uint32_t count)
@@ -365,6 +405,10 @@ int main(void)
         TEST(a_receive_is_cheap_beside_many_other_tags_and_groups),
         TEST(a_group_that_opens_offers_all_its_tags_again),
         TEST(more_outdated_candidates_than_an_entry_may_move_take_two_receives),
+        cmocka_unit_test_setup_teardown(
+            jobs_alike_take_no_more_writes_than_in_ordered_groups, setup_q,
+            rig_teardown_sound),
+        TEST(jobs_alike_pass_another_tag_that_comes_between_them),
         CROSSING(a_backlog_from_level_10_follows_the_new_rules),
         CROSSING(a_long_one_is_indexed_in_steps_and_delivered_meanwhile),
         cmocka_unit_test_setup_teardown(the_attributes_can_change_under_a_backlog,
