@@ -82,6 +82,29 @@ static void print_stored(const struct tool *t, const struct hf_policy *policy,
     }
 }
 
+/* At level 10 the cluster removes the limits that a request omits, so repeat the stored ones. */
+static void repeat_limits(const struct hf_policies *before, unsigned flags,
+                          struct hf_policy *policy, uint64_t *max_total_bytes)
+{
+    for (size_t i = 0; i < before->count; i++) {
+        const struct hf_policy *old = &before->items[i];
+
+        if (strcmp(old->pattern, policy->pattern) != 0 ||
+            !old->override != !policy->override) {
+            continue;
+        }
+        if ((flags & HF_SETS_QUEUES_MAX) == 0) {
+            policy->queues_max = old->queues_max;
+        }
+        if ((flags & HF_SETS_PRIORITY) == 0) {
+            policy->priority = old->priority;
+        }
+        if ((flags & HF_SETS_BUDGET) == 0) {
+            *max_total_bytes = hf_policy_max_total_bytes(before, i);
+        }
+    }
+}
+
 static int store(struct tool *t, struct hf_policy *policy, uint64_t max_total_bytes,
                  unsigned flags, const char *outcome)
 {
@@ -96,8 +119,13 @@ static int store(struct tool *t, struct hf_policy *policy, uint64_t max_total_by
     }
     policy->pattern = t->words[0];
     policy->override = tool_flag(t, "override") != NULL;
-    if (hf_policy_list(client, NULL, &before, &error) != HF_OK ||
-        hf_policy_set_with(client, policy, max_total_bytes, flags, &changed, &skipped,
+    if (hf_policy_list(client, NULL, &before, &error) != HF_OK) {
+        return tool_refused(t, NULL, &error);
+    }
+    if (policy->attribute_count > 0 || flags != 0) { /* Otherwise it is removed. */
+        repeat_limits(before, flags, policy, &max_total_bytes);
+    }
+    if (hf_policy_set_with(client, policy, max_total_bytes, flags, &changed, &skipped,
                            &error) != HF_OK) {
         hf_policies_free(before);
         if (changed > 0) {

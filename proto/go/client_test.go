@@ -61,6 +61,16 @@ func TestFireAllAndDrain(t *testing.T) {
 	}
 }
 
+func TestAChangeThatDeletesMessagesNeedsForce(t *testing.T) {
+	_, queue := start(t)
+	_, err := queue.Send(ctx, []byte("waits"))
+	check(t, err)
+	if err := queue.Set(ctx, holdfast.WithRetention(time.Minute)); !errors.Is(err, holdfast.ErrForceRequired) {
+		t.Fatalf("the change returned %v", err)
+	}
+	check(t, queue.ForceSet(ctx, holdfast.WithRetention(time.Minute)))
+}
+
 func TestPanicsAndWrappedVerdicts(t *testing.T) {
 	server, queue := start(t, holdfast.WithMaxFailures(1))
 	for _, body := range []string{"panic", "exited", "invalid"} {

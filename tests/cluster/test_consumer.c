@@ -878,9 +878,14 @@ static void a_part_is_told_of_its_last_try_and_its_cancel(void **state)
     struct called called = {.times = 0};
     struct hf_heartbeat *heartbeat;
     struct hf_messages *messages;
+    struct hf_policies *policies;
     struct hf_error error;
 
+    assert_status(hf_policy_set_budget(client, &policy, 1 << 30, 0, NULL, NULL, &error), HF_OK);
     assert_status(hf_policy_set(client, &policy, 0, NULL, NULL, &error), HF_OK);
+    assert_status(hf_policy_list(client, queue, &policies, &error), HF_OK);
+    assert_int_equal(hf_policy_max_total_bytes(policies, 0), 1 << 30);
+    hf_policies_free(policies);
     assert_status(hf_queue_create(client, queue, NULL, 0, NULL, &error), HF_OK);
     assert_status(hf_bundle_open(client, queue, "import", NULL, NULL, &error), HF_OK);
     assert_status(hf_tx_parts_begin(client, &item, &part_of, 1, on_tx, &called, &error), HF_OK);

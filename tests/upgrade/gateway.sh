@@ -52,6 +52,15 @@ HOLDFAST_CLUSTER=$(cluster addresses)
 ! grep check_ "$work/export.json" || exit 1
 "$build/holdfast" apply "$work/export.json" --check
 
+# The node of level 10 ignores force, and judges no loss. So apply does, and the CLI keeps a policy's limit.
+expect 200 queue-set '{"queue": "q", "attributes": {"lease": "1m"}, "force": true}'
+if echo '{"queues": [{"name": "q", "attributes": {"retention": "1h"}}]}' | "$build/holdfast" apply -; then
+    exit 1
+fi
+"$build/holdfast" policy set 'few-*' --max-queues 3
+"$build/holdfast" policy set 'few-*' lease=1m
+"$build/holdfast" policy list | grep -q -- '--max-queues 3'
+
 old=$build/released/$HOLDFAST_RELEASE/holdfast new=$build/holdfast
 
 # says PATTERN COMMAND...

@@ -110,6 +110,15 @@ class ClientTest {
     }
 
     @Test
+    void aChangeThatDeletesMessagesNeedsForce(TestNode node) {
+        Holdfast.Queue queue = create(node.client());
+        QueueOptions shorter = new QueueOptions().retention(Duration.ofMinutes(1));
+        queue.send(Outgoing.text("waits"));
+        assertThrows(HoldfastException.ForceRequired.class, () -> queue.set(shorter));
+        queue.forceSet(shorter);
+    }
+
+    @Test
     void callbacksHaveTheClassLoaderOfTheApplication(TestNode node) {
         ClassLoader usual = Thread.currentThread().getContextClassLoader();
         ClassLoader application = new ClassLoader(usual) {};

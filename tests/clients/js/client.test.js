@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
-import { Client, Closed, InvalidArgument, Later, MessageState, QueueExists } from "holdfast-client";
+import { Client, Closed, ForceRequired, InvalidArgument, Later, MessageState, QueueExists } from "holdfast-client";
 import { tracing } from "holdfast-client/otel";
 import { startServer } from "holdfast-client/testing";
 import { scenario, until } from "./scenario.js";
@@ -45,6 +45,13 @@ scenario("a mistake in one send is named, and spares the others", {}, async (que
   const checks = Object.entries(mistakes).map(([word, call]) => assert.rejects(call, naming(word)));
   await Promise.all([...checks, queue.send("good")]);
   assert.equal((await queue.stats()).ready, 1);
+});
+
+scenario("a change that deletes messages needs force", {}, async (queue) => {
+  await queue.send("waits");
+  await assert.rejects(queue.set({ retention: "1m" }), ForceRequired);
+  await queue.set({ retention: "1m" }, { force: true });
+  assert.equal((await queue.stats()).attributes.retention, 60_000);
 });
 
 scenario("durations and times", { lease: "1.5m", maxDelay: "400d" }, async (queue) => {

@@ -15,7 +15,7 @@ BROADCAST = {
     "max_messages": 100_000,
     "max_bytes": 0,
     "on_full": "delete_oldest",
-    "delete_unused_after": 900_000,
+    "delete_unused_after": "15m",
     "delete_unused": "with_messages",
 }
 
@@ -71,7 +71,7 @@ class Broadcasting(Case):
             ("QUEUE_CREATE", {"queue": unused}),
             ("QUEUE_CREATE", {"queue": unused, "ensure": True}),
             ("QUEUE_CREATE", {"queue": unused, "attributes": BROADCAST | {"max_messages": 1}}),
-            ("QUEUE_CREATE", {"queue": unused, "attributes": BROADCAST | {"retention": 1000}}),
+            ("QUEUE_CREATE", {"queue": unused, "attributes": BROADCAST | {"retention": "1m"}}),
             ("QUEUE_CREATE", {"queue": f"{topic}:group", "attributes": BROADCAST}),
             ("QUEUE_CREATE", {"queue": unused.replace(":", "-missing:"), "attributes": BROADCAST}),
             ("QUEUE_SET", {"queue": own, "attributes": {"max_messages": 1}}),

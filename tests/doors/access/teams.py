@@ -114,8 +114,8 @@ class Shop:
         self.call("QUEUE_CREATE", queue="shop-dead", attributes={"lease": HOUR_MS})
         self.call("TOPIC_CREATE", topic="shop-t")
         for queue in SUBSCRIBERS:
-            kept = HOUR_MS if queue == "shop-kept" else 0
-            attributes = {"dead_letter": "shop-dead", "lease": HOUR_MS, "retain_acked": kept, "dedup_window": HOUR_MS}
+            kept = "1h" if queue == "shop-kept" else 0
+            attributes = {"dead_letter": "shop-dead", "lease": HOUR_MS, "retain_acked": kept, "dedup_window": "1h"}
             self.call("QUEUE_CREATE", queue=queue, attributes=attributes)
             self.call("TOPIC_SUBSCRIBE", topic="shop-t", queue=queue)
 
@@ -290,7 +290,7 @@ class Teams(unittest.TestCase):
         until(lambda: self.of_leader(series) == 2, "billing sees its metrics")
         messages = must("RECEIVE", queues=[name], max=2, session=session)["messages"]
         must("SETTLE", queue=name, kind="ack", entries=[{"receipt": message["receipt"]} for message in messages])
-        must("QUEUE_DELETE", queue=name)
+        must("QUEUE_DELETE", queue=name, force=True)
         must("TOPIC_DELETE", topic=name)
 
     def shop_is_within_the_margin(self, what: str) -> None:

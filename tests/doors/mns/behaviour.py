@@ -151,6 +151,7 @@ def attributes_of_a_queue(mns):
     attributes = mns("GET", queue.path)[1]
     assert [attributes[n] for n in ("DelaySeconds", "VisibilityTimeout")] == ["7", "30"]
     assert [attributes[n + "Messages"] for n in ("Active", "Inactive", "Delay")] == ["0", "1", "1"]
+    assert mns("PUT", queue.path + "?metaoverride=true", "Queue", {"MessageRetentionPeriod": 60})[0] == 204
 
 
 @rule

@@ -322,6 +322,14 @@ def change_encryption(sqs):
 
 
 @rule
+def a_retention_is_shortened_although_messages_wait(sqs):
+    queue = Queue(sqs, "shortened")
+    queue.send("waits")
+    queue("SetQueueAttributes", Attributes={"MessageRetentionPeriod": "60"})
+    assert queue.get("MessageRetentionPeriod") == {"MessageRetentionPeriod": "60"}
+
+
+@rule
 def wrong_attributes_are_refused(sqs):
     queue = Queue(sqs, "wrong")
     for name, value in (
