@@ -12,7 +12,8 @@ static void store_offset(struct machine *m, uint8_t key, int64_t offset_ms)
         (void)store_delete(m->store, TREE_META, slice_of(&key, 1));
     } else {
         bytes_put_i64(value, offset_ms);
-        store_put(m->store, TREE_META, slice_of(&key, 1), slice_of(value, sizeof value));
+        store_put(m->store, TREE_META, slice_of(&key, 1),
+                  slice_of(value, sizeof value));
     }
 }
 
@@ -37,13 +38,15 @@ void date_offset_apply(struct machine *m, int64_t offset_ms)
     }
     m->date_offset_ms = offset_ms;
     m->chain = machine_mix(m->chain, (uint64_t)offset_ms);
-    m->users_changed = machine_position(m); /* Connections remember when their token expires. */
+    m->users_changed =
+        machine_position(m); /* Connections remember when their token expires. */
     store_offset(m, DATE_OFFSET_TAG, offset_ms);
 }
 
 void date_offset_on_level(struct machine *m, uint32_t level)
 {
-    if (m->level < LEVEL_DATE_PINNED && level >= LEVEL_DATE_PINNED && m->date_offset_ms != 0) {
+    if (m->level < LEVEL_DATE_PINNED && level >= LEVEL_DATE_PINNED &&
+        m->date_offset_ms != 0) {
         m->date_origin_ms = m->date_offset_ms;
         store_offset(m, DATE_ORIGIN_TAG, m->date_origin_ms);
     }

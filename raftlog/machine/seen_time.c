@@ -42,9 +42,11 @@ int64_t seen_time_reached(const struct time_gaps *gaps, int64_t seen_ms)
     return seen_ms + gap_before(gaps, i).total_ms;
 }
 
-int64_t seen_time_latest_start(const struct time_gaps *gaps, int64_t now_ms, int64_t period_ms)
+int64_t seen_time_latest_start(const struct time_gaps *gaps, int64_t now_ms,
+                               int64_t period_ms)
 {
-    return MIN(seen_time_reached(gaps, seen_time_at(gaps, now_ms) - period_ms + 1) - 1, now_ms);
+    return MIN(seen_time_reached(gaps, seen_time_at(gaps, now_ms) - period_ms + 1) - 1,
+               now_ms);
 }
 
 /* Without gap `i`, data that lies between its two neighbours can seem younger by their distance. This
@@ -53,7 +55,8 @@ static int64_t age_per_error(const struct time_gaps *gaps, uint32_t i)
 {
     const int64_t next_ms = seen_during(gaps->all[i + 1]);
 
-    return (seen_during(gaps->last) - next_ms) / (next_ms - seen_during(gaps->all[i - 1]));
+    return (seen_during(gaps->last) - next_ms) /
+           (next_ms - seen_during(gaps->all[i - 1]));
 }
 
 /* Choose the least error for its age. The closest pair would always be the newest one on a machine
@@ -66,7 +69,8 @@ static void join_two_gaps(struct time_gaps *gaps)
         best = age_per_error(gaps, i) > age_per_error(gaps, best) ? i : best;
     }
     gaps->count--;
-    memmove(&gaps->all[best], &gaps->all[best + 1], (gaps->count - best) * sizeof *gaps->all);
+    memmove(&gaps->all[best], &gaps->all[best + 1],
+            (gaps->count - best) * sizeof *gaps->all);
 }
 
 void seen_time_add_gap(struct time_gaps *gaps, int64_t end_ms, int64_t length_ms)
@@ -90,7 +94,8 @@ void seen_time_add_gap(struct time_gaps *gaps, int64_t end_ms, int64_t length_ms
 bool seen_time_decode(struct slice value, struct time_gaps *gaps)
 {
     *gaps = (struct time_gaps){0};
-    if (value.len % SEEN_TIME_GAP_BYTES != 0 || value.len > SEEN_TIME_GAPS * SEEN_TIME_GAP_BYTES) {
+    if (value.len % SEEN_TIME_GAP_BYTES != 0 ||
+        value.len > SEEN_TIME_GAPS * SEEN_TIME_GAP_BYTES) {
         return false;
     }
     for (uint32_t at = 0; at < value.len; at += SEEN_TIME_GAP_BYTES) {

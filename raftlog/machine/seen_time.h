@@ -39,7 +39,8 @@ struct time_gap {
 struct time_gaps {
     struct time_gap last; /* A copy for the usual case, or zeros if there is no gap. */
     uint32_t count;
-    struct time_gap all[SEEN_TIME_GAPS + 1]; /* The spare one is used only while a gap is added. */
+    struct time_gap
+        all[SEEN_TIME_GAPS + 1]; /* The spare one is used only while a gap is added. */
 };
 
 /* ---- pure functions ---- */
@@ -60,13 +61,15 @@ static inline int64_t seen_time_end_of(const struct time_gaps *gaps, int64_t sin
 
 /* Whether a timer would miss the end of a period. Joining two gaps can move an end that lies before
  * the last gap, but a timer for such a time is due in any case. */
-static inline bool seen_time_is_late(const struct time_gaps *gaps, int64_t timer_ms, int64_t end_ms)
+static inline bool seen_time_is_late(const struct time_gaps *gaps, int64_t timer_ms,
+                                     int64_t end_ms)
 {
     return timer_ms > end_ms && timer_ms > gaps->last.end_ms;
 }
 
 /* The latest cluster time at which a period can have begun that has ended by `now_ms`. */
-int64_t seen_time_latest_start(const struct time_gaps *gaps, int64_t now_ms, int64_t period_ms);
+int64_t seen_time_latest_start(const struct time_gaps *gaps, int64_t now_ms,
+                               int64_t period_ms);
 /* Add the gap that ends at `end_ms`. It is shortened if it would overlap the last one. */
 void seen_time_add_gap(struct time_gaps *gaps, int64_t end_ms, int64_t length_ms);
 /* Returns false if the record is damaged. */

@@ -208,7 +208,8 @@ void leader_grace(struct episode *e)
 {
     const int64_t until_ms = e->model.now_ms + (int64_t)below(e, 5000);
 
-    if (e->model.level >= LEVEL_SEEN_TIME && e->model.gap_count < MODEL_GAPS && one_in(e, 2)) {
+    if (e->model.level >= LEVEL_SEEN_TIME && e->model.gap_count < MODEL_GAPS &&
+        one_in(e, 2)) {
         leader_gap(e);
         return;
     }

@@ -16,7 +16,8 @@ int64_t model_seen_between(const struct model *m, int64_t from_ms, int64_t to_ms
     int64_t seen_ms = to_ms - from_ms;
 
     for (uint32_t i = 0; i < m->gap_count; i++) {
-        seen_ms -= MAX(MIN(m->gaps[i].to_ms, to_ms) - MAX(m->gaps[i].from_ms, from_ms), 0);
+        seen_ms -=
+            MAX(MIN(m->gaps[i].to_ms, to_ms) - MAX(m->gaps[i].from_ms, from_ms), 0);
     }
     return seen_ms;
 }

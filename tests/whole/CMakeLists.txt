@@ -85,5 +85,6 @@ whole_fresh(whole_disasters_fresh slow --disasters --seeds 500)
 whole_test(whole_guards full --guards --seeds 18) # each ambush twice
 whole_test(whole_sequences full --sequences 3)
 whole_test(whole_sequences_one_node full --sequences 3 --nodes 1)
+whole_test(whole_sequences_five_nodes slow --sequences 3 --nodes 5)
 whole_test(whole_sequences_long slow --sequences 5)
 whole_test(whole_sequences_one_node_long slow --sequences 5 --nodes 1)

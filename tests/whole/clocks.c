@@ -484,14 +484,16 @@ static void all_set_back(void)
 /* An idle cluster sleeps through one night and is down for another. The days between still count. */
 static void days_and_nights(void)
 {
-    const int day_ms = 300000; /* Two of these outlast the chores of earlier requests. */
+    const int day_ms =
+        300000; /* Two of these outlast the chores of earlier requests. */
     const int64_t retention_ms = 700000;
     int64_t sent_ms;
     int64_t down_ms;
     int64_t lasted_ms;
 
     CHECK(queue_create(&scene.caller, "days",
-                       "retention=700000 on_expire=dead_letter dead_letter=" QUEUE) == HF_OK);
+                       "retention=700000 on_expire=dead_letter dead_letter=" QUEUE) ==
+          HF_OK);
     sent_ms = clockwork_now();
     CHECK(queue_text(&scene.caller, "days", "old").status == HF_OK);
     probe_pause(day_ms);
@@ -501,7 +503,8 @@ static void days_and_nights(void)
     all_down();
     down_ms = clockwork_now() - down_ms;
     lasted_ms = next(&scene.caller, QUEUE, NO_LEASE).got_ms - sent_ms;
-    expect(lasted_ms >= retention_ms + DOWN_MS, "a night counted towards a retention", lasted_ms);
+    expect(lasted_ms >= retention_ms + DOWN_MS, "a night counted towards a retention",
+           lasted_ms);
     expect(lasted_ms <= retention_ms + down_ms + 60000 + scene.late_ms,
            "idle time did not count towards a retention", lasted_ms);
 }

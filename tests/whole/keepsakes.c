@@ -25,7 +25,8 @@ void keepsakes_store(struct caller *c)
     struct op_send_entry entry = {.body = slice_text("event")};
     struct op_request requests[] = {
         {.op = OP_TOPIC_CREATE, .topic_create = {.topic = NAME}},
-        {.op = OP_TOPIC_HISTORY, .topic_history = {.topic = NAME, .keep_ms = PERIOD_MS}},
+        {.op = OP_TOPIC_HISTORY,
+         .topic_history = {.topic = NAME, .keep_ms = PERIOD_MS}},
         {.op = OP_PUBLISH, .publish = {.topic = NAME, .entries = &entry, .count = 1}},
         {.op = OP_BUNDLE_OPEN,
          .bundle_open = {.queue = slice_text("finished"),
@@ -47,9 +48,10 @@ void keepsakes_store(struct caller *c)
 /* Returns NULL if none is lost. */
 static const char *find_loss(struct caller *c, struct answer *a)
 {
-    struct op_request jobs = {.op = OP_JOB_LIST,
-                              .job_list = {.queue = slice_text("finished"), .limit = 1}};
-    struct op_request topic = {.op = OP_TOPIC_SHOW, .topic_show = {.topic = NAME, .limit = 1}};
+    struct op_request jobs = {
+        .op = OP_JOB_LIST, .job_list = {.queue = slice_text("finished"), .limit = 1}};
+    struct op_request topic = {.op = OP_TOPIC_SHOW,
+                               .topic_show = {.topic = NAME, .limit = 1}};
     struct op_request bundle = {
         .op = OP_BUNDLE_SHOW,
         .bundle_show = {.queue = slice_text("finished"), .bundle = NAME, .limit = 1}};

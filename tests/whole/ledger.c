@@ -51,7 +51,8 @@ static struct {
     struct message_id old_ids[LEDGER_OLD_MESSAGES];
     int pause_ms;
     unsigned restores;
-    unsigned backup_count; /* The sends below this number had ended when the backup began. */
+    unsigned
+        backup_count; /* The sends below this number had ended when the backup began. */
     unsigned oldest_open; /* The background send that is under way, or SENDS_MAX. */
 } ledger;
 
@@ -303,7 +304,8 @@ void ledger_check_messages(void)
         ledger.entries[number].is_seen = false;
     }
     for (int kind = 0; kind < KINDS; kind++) {
-        list_messages((enum kind)kind, kind == DELAY ? MESSAGE_SCHEDULED : MESSAGE_READY);
+        list_messages((enum kind)kind,
+                      kind == DELAY ? MESSAGE_SCHEDULED : MESSAGE_READY);
     }
     list_messages(TTL, MESSAGE_PARKED);
     keepsakes_check(&ledger.caller, ledger.verdict);
@@ -324,9 +326,10 @@ void ledger_check_messages(void)
 static void judge_delivery(const struct taken *taken, int64_t earlier_stamp_ms)
 {
     /* Wrong clocks can hide time from every node, so then only cluster time is a measure. */
-    const int64_t age_ms = truth_a_clock_was_wrong()
-                               ? earlier_stamp_ms - stamp_of(taken->id)
-                               : host_real_ms() - strtoll(taken->body, NULL, 10) - NEAR_MS;
+    const int64_t age_ms =
+        truth_a_clock_was_wrong()
+            ? earlier_stamp_ms - stamp_of(taken->id)
+            : host_real_ms() - strtoll(taken->body, NULL, 10) - NEAR_MS;
 
     if (age_ms >= TTL_MS) {
         violation(ledger.verdict, "a message is delivered %" PRId64 " ms after its ttl",
@@ -340,12 +343,14 @@ void ledger_check_deliveries(void)
     char body[24];
 
     (void)snprintf(body, sizeof body, "%" PRId64, host_real_ms());
-    const struct sent sent = queue_send(&ledger.caller, "consumed", body, strlen(body), &fields);
+    const struct sent sent =
+        queue_send(&ledger.caller, "consumed", body, strlen(body), &fields);
     const struct taken oldest = queue_take(&ledger.caller, "consumed", 0, NO_LEASE);
 
     if (oldest.any) {
         judge_delivery(&oldest, stamp_of(sent.id));
-        (void)queue_settle(&ledger.caller, "consumed", SETTLE_RELEASE, oldest.receipt, NO_DELAY);
+        (void)queue_settle(&ledger.caller, "consumed", SETTLE_RELEASE, oldest.receipt,
+                           NO_DELAY);
     }
 }
 

@@ -46,7 +46,8 @@ struct leader_queue {
     struct bucket bucket;
     struct wheel_item rate_wake;
     int64_t next_ttl_ms;
-    bool awaits_step; /* It delivers nothing until its rate_wake: see leader_awaits_step. */
+    bool
+        awaits_step; /* It delivers nothing until its rate_wake: see leader_awaits_step. */
     /* This limits deliveries while disks are nearly full: see FULL DISKS in leader_wake_receives.c. */
     struct {
         uint64_t received, acked;

@@ -97,7 +97,8 @@ static void renew(struct leader *l, const struct machine_use *use)
 static void look(struct leader *l, struct leader_queue *q, int64_t now_ms)
 {
     bool awaited = q->line.count > 0 || q->aside.count > 0 || q->claimed > 0;
-    int64_t clock_ms = PLANTED(gap_ends_unused_queue) ? now_ms : raftlog_clock_ms(l->log);
+    int64_t clock_ms =
+        PLANTED(gap_ends_unused_queue) ? now_ms : raftlog_clock_ms(l->log);
     struct machine_use use = {0};
     int64_t step_ms;
 

@@ -31,7 +31,7 @@
 
 #include <sys/param.h>
 
-#define STEP_LOOK_MS 100
+#define STEP_LOOK_MS  100
 #define PROBE_MS      10000
 #define ALLOWANCE_MAX 1024
 
@@ -76,11 +76,13 @@ static bool leader_awaits_acks(struct leader *l, struct leader_queue *q)
 
 /* After a sleep, cluster time lags until it steps. A ttl that the step will end has really ended
  * already, so a waiter for such a queue is offered nothing. True: the line of `q` is served again soon. */
-static bool leader_awaits_step(struct leader *l, struct leader_queue *q, const struct waiter *w)
+static bool leader_awaits_step(struct leader *l, struct leader_queue *q,
+                               const struct waiter *w)
 {
     const int64_t lag_ms = raftlog_time_lag_ms(l->log);
 
-    for (uint32_t i = 0; lag_ms > 0 && !PLANTED(ttl_ignores_lag) && i < w->want_count; i++) {
+    for (uint32_t i = 0; lag_ms > 0 && !PLANTED(ttl_ignores_lag) && i < w->want_count;
+         i++) {
         const struct leader_queue *wanted = leader_find(l, w->wants[i].queue);
         const int64_t now_ms = raftlog_now_ms(l->log);
 
@@ -351,7 +353,8 @@ static bool leader_may_find(const struct leader *l, const struct waiter *w)
             continue;
         }
         q = OWNER(place->line, struct leader_queue, line);
-        if (leader_ready(l, q) > 0 && !q->awaits_step && (!q->single || leader_admits(q, w))) {
+        if (leader_ready(l, q) > 0 && !q->awaits_step &&
+            (!q->single || leader_admits(q, w))) {
             return true;
         }
     }

@@ -43,7 +43,8 @@ int64_t bundle_deadline_ms(const struct machine *m, const struct bundle *b)
 {
     const int64_t since_ms = bundle_has_ended(b) ? b->ended_ms : b->opened_ms;
 
-    return seen_time_end_of(MACHINE_GAPS(m, gap_ends_bundle), since_ms, b->deadline_ms - since_ms);
+    return seen_time_end_of(MACHINE_GAPS(m, gap_ends_bundle), since_ms,
+                            b->deadline_ms - since_ms);
 }
 
 int64_t bundle_due_ms(const struct bundle *b)
@@ -108,8 +109,7 @@ struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
 
 /* ---- the record ---- */
 
-static struct slice encode(const struct bundle *b,
-                           uint8_t at[RECORD_BYTES_MAX])
+static struct slice encode(const struct bundle *b, uint8_t at[RECORD_BYTES_MAX])
 {
     uint32_t head = b->remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES;
 
@@ -145,8 +145,8 @@ static bool decode(struct slice value, struct bundle *b)
     const uint8_t *at = value.data;
     const bool remembers_parts = value.len > 0 && at[0] == VERSION_REMEMBERS;
     const bool is_postponed = value.len > 3 && (at[3] & FLAG_POSTPONED) != 0;
-    const uint32_t head =
-        (remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES) + (is_postponed ? POSTPONED_BYTES : 0);
+    const uint32_t head = (remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES) +
+                          (is_postponed ? POSTPONED_BYTES : 0);
 
     if (value.len <= head || value.len > head + LIMIT_KEY ||
         (at[0] != VERSION && !remembers_parts) || at[1] < BUNDLE_OPEN ||

@@ -32,8 +32,9 @@ static const char *see_job(struct machine *m, const struct queue *q, uint64_t nu
         return "its jobs are not in order";
     }
     if (t->jobs == 0 &&
-        seen_time_is_late(&m->gaps, q->earliest_ms[LANE_CHORE],
-                          seen_time_end_of(&m->gaps, job.ended_ms, history_keep_ms(m, q))) &&
+        seen_time_is_late(
+            &m->gaps, q->earliest_ms[LANE_CHORE],
+            seen_time_end_of(&m->gaps, job.ended_ms, history_keep_ms(m, q))) &&
         (q->flags & QUEUE_DELETED) == 0) {
         return "its oldest job would be forgotten too late";
     }

@@ -102,7 +102,8 @@ static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot
     struct queue *to = dead_letter_queue(m, q);
     enum dead_reason reason = reason_of(q, slot);
 
-    if (reason == DEAD_NOT || place_is_purged(q, id, slot) || slot_awaits_deletion(slot) ||
+    if (reason == DEAD_NOT || place_is_purged(q, id, slot) ||
+        slot_awaits_deletion(slot) ||
         standing_of(m->level, MESSAGE_PARKED, slot) == STANDING_SET_ASIDE) {
         return;
     }

@@ -114,7 +114,8 @@ void clock_watch_note_stamp(struct raftlog *r, int64_t stamp_ms)
 static int64_t gap_before_term_ms(const struct raftlog *r, int64_t now)
 {
     const int64_t applied_ms = machine_cluster_ms(r->machine);
-    const int64_t seen_ms = r->last_stamp_ms == applied_ms ? now - r->last_stamp_mono_ms : 0;
+    const int64_t seen_ms =
+        r->last_stamp_ms == applied_ms ? now - r->last_stamp_mono_ms : 0;
     const int64_t gap_ms = since_last_stamp_ms(r) - seen_ms;
 
     /* A smaller difference is the entry's way to this node, so a change of leader delays nothing. */
@@ -133,7 +134,8 @@ static void on_gap_logged(void *ctx, int status, const struct op_reply *reply)
 bool clock_watch_gap_comes_first(struct raftlog *r, int64_t now)
 {
     uint8_t body[16];
-    const struct command command = {.type = COMMAND_GRACE, .body = slice_of(body, sizeof body)};
+    const struct command command = {.type = COMMAND_GRACE,
+                                    .body = slice_of(body, sizeof body)};
 
     if (!r->may_owe_gap || r->is_logging_gap) {
         return r->may_owe_gap;
@@ -144,7 +146,8 @@ bool clock_watch_gap_comes_first(struct raftlog *r, int64_t now)
     if (r->may_owe_gap) {
         command_pack_grace_with_gap(0, gap_ms, body);
         /* If this fails, the next turn of the loop tries again. */
-        r->is_logging_gap = propose_add_first(&r->propose, &command, on_gap_logged, r) == HF_OK;
+        r->is_logging_gap =
+            propose_add_first(&r->propose, &command, on_gap_logged, r) == HF_OK;
     }
     return r->may_owe_gap;
 }
@@ -191,7 +194,8 @@ static void step_forward(struct raftlog *r, int64_t now)
     if (r->propose.waiting != NULL || r->propose.in_flight == LIMIT_ENTRIES_IN_FLIGHT) {
         return; /* tried again in a second */
     }
-    command_pack_grace_with_gap(raftlog_now_ms(r) + by_ms + LIMIT_STEP_GRACE_MS, by_ms, body);
+    command_pack_grace_with_gap(raftlog_now_ms(r) + by_ms + LIMIT_STEP_GRACE_MS, by_ms,
+                                body);
     command.body = slice_of(body, counts_gaps(r) && !PLANTED(step_is_no_gap) ? 16 : 8);
     /* raftlog_propose may delay a command, and let others be stamped before it. */
     if (node_check_propose(r) != HF_OK ||

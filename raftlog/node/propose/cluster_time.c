@@ -191,9 +191,10 @@ int64_t cluster_time_adjust_offset(struct cluster_time *t, int64_t wall_ms,
 
 int64_t cluster_time_lag_ms(const struct cluster_time *t)
 {
-    const int64_t behind_ms = t->leads && t->clocks.agreed
-                                  ? t->clocks.low_ms + t->mono_ms + t->offset_ms - t->floor_ms
-                                  : 0;
+    const int64_t behind_ms =
+        t->leads && t->clocks.agreed
+            ? t->clocks.low_ms + t->mono_ms + t->offset_ms - t->floor_ms
+            : 0;
 
     return behind_ms > CLUSTER_TIME_GAP_MS ? behind_ms : 0;
 }

@@ -57,8 +57,9 @@ static void a_machine_that_sleeps_each_night_ages_its_data(void **state)
         seen_time_add_gap(&gaps, morning_ms, 16 * HOUR_MS);
         for (int64_t days = 1; days <= day; days += 1 + days / 4) {
             const int64_t true_ms = days * 8 * HOUR_MS - HOUR_MS;
-            const int64_t age_ms = seen_time_at(&gaps, morning_ms) -
-                                   seen_time_at(&gaps, morning_ms - days * DAY_MS + HOUR_MS);
+            const int64_t age_ms =
+                seen_time_at(&gaps, morning_ms) -
+                seen_time_at(&gaps, morning_ms - days * DAY_MS + HOUR_MS);
 
             assert_in_range(age_ms, true_ms * 3 / 4, true_ms);
         }
@@ -99,8 +100,10 @@ static void a_ttl_that_a_gap_ends_parks_its_message(void **state)
     struct rig *r = *state;
     struct op_send_entry entry = {.body = slice_text("x"), .ttl = {true, 3 * HOUR_MS}};
     const struct op_request send = {
-        .op = OP_SEND, .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
-    const struct op_request kick = {.op = OP_KICK, .kick = {.queue = slice_text("q"), .count = 1}};
+        .op = OP_SEND,
+        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
+    const struct op_request kick = {.op = OP_KICK,
+                                    .kick = {.queue = slice_text("q"), .count = 1}};
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_apply(r, &send)->error.status, HF_OK);
@@ -145,7 +148,8 @@ static void create_token(struct rig *r, const char *name, int64_t date_ms)
 static void a_token_follows_the_date_from_level_11_on(void **state)
 {
     struct rig *r = *state;
-    const struct op_request add = {.op = OP_USER_SET, .user_set = {.user = slice_text("ann")}};
+    const struct op_request add = {.op = OP_USER_SET,
+                                   .user_set = {.user = slice_text("ann")}};
     const int64_t date_ms = RIG_START_MS + 30 * DAY_MS;
 
     assert_int_equal(rig_apply(r, &add)->error.status, HF_OK);
@@ -169,10 +173,12 @@ int main(void)
         cmocka_unit_test(a_period_ends_later_by_its_gaps),
         cmocka_unit_test(gaps_do_not_overlap),
         cmocka_unit_test(a_machine_that_sleeps_each_night_ages_its_data),
-        rig_test_from(10, a_gap_deletes_nothing_from_level_11_on, rig_setup, rig_teardown_sound),
-        cmocka_unit_test_setup_teardown(a_ttl_that_a_gap_ends_parks_its_message, rig_setup,
-                                        rig_teardown_sound),
-        rig_test_from(10, a_token_follows_the_date_from_level_11_on, rig_setup, rig_teardown_sound),
+        rig_test_from(10, a_gap_deletes_nothing_from_level_11_on, rig_setup,
+                      rig_teardown_sound),
+        cmocka_unit_test_setup_teardown(a_ttl_that_a_gap_ends_parks_its_message,
+                                        rig_setup, rig_teardown_sound),
+        rig_test_from(10, a_token_follows_the_date_from_level_11_on, rig_setup,
+                      rig_teardown_sound),
     };
 
     return cmocka_run_group_tests_name("seen_time", tests, NULL, NULL);

@@ -83,8 +83,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_undecided_message_expires, rig_setup,
                                         rig_teardown),
-        cmocka_unit_test_setup_teardown(a_gap_parks_it_for_the_rest_of_its_time, rig_setup,
-                                        rig_teardown),
+        cmocka_unit_test_setup_teardown(a_gap_parks_it_for_the_rest_of_its_time,
+                                        rig_setup, rig_teardown),
         rig_test_at(LEVEL_UNDECIDED_EXPIRES - 1, it_is_delivered_below_the_level,
                     rig_setup, rig_teardown),
         cmocka_unit_test_setup_teardown(it_is_delivered_in_an_ordinary_queue, rig_setup,
