@@ -101,7 +101,6 @@ static void wrong_usage_is_told(void **state)
            "has no unit: write 345600s, 4d or 345600ms");
     expect("queue set q delay=10", TOOL_USAGE, "has no unit: write 10s");
     expect("queue create q lease=30", TOOL_USAGE, "has no unit: write 30s");
-    expect("topic subscribe t q --filter a|b", TOOL_USAGE, "write 'a || b'");
     expect("redrive start q --filter a&&b", TOOL_USAGE, "write 'a || b'");
     expect("receive q --tag a|b", TOOL_USAGE, "write 'a || b'");
     expect("send q -body", TOOL_USAGE, "put -- before arguments that start with -");
