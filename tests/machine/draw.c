@@ -729,6 +729,19 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
     }
 }
 
+/* The limit of queues in a policy with a budget is a part of that budget, and the model's budgets
+ * are never reached. A request can combine the two with what the policy already has. */
+static void keep_budget_out_of_reach(const struct model *m, struct op_policy_set *op)
+{
+    const struct model_policy *old = &m->policies[op->pattern.len - 1 + (op->override ? MODEL_POLICIES : 0)];
+    const bool has_budget = op->max_total_bytes != 0 || (old->has_budget && !op->has_max_total_bytes);
+    const uint32_t limit = op->queues_max != 0 || op->has_queues_max ? op->queues_max : old->queues_max;
+
+    if (has_budget && limit != 0 && limit < 1000) {
+        op->queues_max = 1000;
+    }
+}
+
 /* Half of the changes say `force`, which any level accepts. Some name a value that removes a setting. */
 static void draw_consent(const struct episode *e, struct op_request *q)
 {
@@ -753,6 +766,7 @@ static void draw_consent(const struct episode *e, struct op_request *q)
         q->policy_set.has_queues_max = dice % 3 == 0;
         q->policy_set.has_priority = dice % 5 < 2;
         q->policy_set.has_max_total_bytes = e->model.level >= 7 && dice % 7 < 3;
+        keep_budget_out_of_reach(&e->model, &q->policy_set);
         break;
     case OP_PUBLISH:
         q->publish.force = force;
