@@ -63,6 +63,11 @@ static bool do_one(struct episode *e, struct op_request q,
     struct op_error checked;
     uint64_t index = e->rig.index;
     int rc = machine_check(e->rig.machine, &q, &checked);
+    /* The check knows only the time of the last entry, and a dedup id may have ended since. */
+    const bool may_be_outdated = rc == HF_E_FORCE_REQUIRED &&
+                                 e->model.now_ms < e->rig.now_ms &&
+                                 checked.element.len > 6 &&
+                                 memcmp(checked.element.data, "dedup_", 6) == 0;
 
     if (e->verbose) {
         printf("      %s at %lld\n", op_name(q.op), (long long)e->rig.now_ms);
@@ -89,10 +94,11 @@ static bool do_one(struct episode *e, struct op_request q,
         return false;
     }
     /* What is refused before it is proposed must be refused when it is applied. */
-    if (rc != HF_OK && rc != HF_E_QUEUE_FULL && rc != HF_E_PAUSED &&
+    if (rc != HF_OK && rc != HF_E_QUEUE_FULL && rc != HF_E_PAUSED && !may_be_outdated &&
         reply->error.status == HF_OK) {
         (void)snprintf(e->model.why, sizeof e->model.why,
-                       "the check says %d, apply does it", rc);
+                       "the check says %d (%.*s), apply does it", rc,
+                       (int)checked.message.len, (const char *)checked.message.data);
         return episode_fail(e, op_name(q.op));
     }
     if (reply->error.status == HF_OK) {
