@@ -341,10 +341,12 @@ static bool is_outdated(const struct line *l, const struct group *g, const struc
 }
 
 /* The message that was given last may be in a second part. The head and the other candidates of its
- * group are outdated if that has closed or got a new turn. */
+ * group are outdated if that has closed or got a new turn. The head of an independent group has moved
+ * back, and has become a candidate to keep its place. */
 static void review_candidates(struct line *l, const struct group *g)
 {
     for (struct line_part *part = l->parts; part < l->parts + l->count; part++) {
+        part->stale |= part->kind == PART_CANDIDATES && g->known && g->independent;
         for (const struct spot *one = part->first; one < part->first + l->rows; one++) {
             part->stale |= one->found && (one->id == l->last_id || is_outdated(l, g, one));
         }

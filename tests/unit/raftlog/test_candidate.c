@@ -291,6 +291,22 @@ static void jobs_alike_pass_another_tag_that_comes_between_them(void **state)
     assert_string_equal(work(r, "", 9), "n");
 }
 
+static void an_independent_receive_keeps_the_order_of_jobs_alike(void **state)
+{
+    struct rig *r = *state;
+    struct slice queue = slice_text("q");
+    const struct op_request request = {
+        .op = OP_RECEIVE,
+        .receive = {.queues = &queue, .queue_count = 1, .max = 4, .independent = true}};
+
+    assert_int_equal(rig_set_text(r, "q", "max_inflight_per_group", "4"), HF_OK);
+    put(r, "g", NULL, 0, "1");
+    put(r, "g", NULL, 0, "2");
+    put(r, "g", NULL, LIMIT_PRIORITY, "3");
+    put(r, NULL, NULL, 0, "p");
+    assert_string_equal(initials(r, &rig_apply(r, &request)->receive), "12p3");
+}
+
 /* ---- a backlog ---- */
 
 static void put_backlog(struct rig *r, uint32_t count)
@@ -409,6 +425,7 @@ int main(void)
             jobs_alike_take_no_more_writes_than_in_ordered_groups, setup_q,
             rig_teardown_sound),
         TEST(jobs_alike_pass_another_tag_that_comes_between_them),
+        TEST(an_independent_receive_keeps_the_order_of_jobs_alike),
         CROSSING(a_backlog_from_level_10_follows_the_new_rules),
         CROSSING(a_long_one_is_indexed_in_steps_and_delivered_meanwhile),
         cmocka_unit_test_setup_teardown(the_attributes_can_change_under_a_backlog,
