@@ -299,7 +299,7 @@ static void an_independent_receive_keeps_the_order_of_jobs_alike(void **state)
         .op = OP_RECEIVE,
         .receive = {.queues = &queue, .queue_count = 1, .max = 4, .independent = true}};
 
-    assert_int_equal(rig_set_text(r, "q", "max_inflight_per_group", "4"), HF_OK);
+    assert_int_equal(rig_set(r, "q", "max_inflight_per_group", 4), HF_OK);
     put(r, "g", NULL, 0, "1");
     put(r, "g", NULL, 0, "2");
     put(r, "g", NULL, LIMIT_PRIORITY, "3");
