@@ -90,14 +90,14 @@ class Reader {
 
   /** Click this element. If it links to another page of the console, wait until that page starts to load. */
   async click(found) {
-    // A refresh may move it between aiming and clicking; only a click that hits is let through.
+    // A refresh may move it between aiming and clicking; only a click that hits it while it is enabled is let through.
     const aim = await found.evaluateHandle((target) => {
       const state = { hit: false, navigating: Boolean(target.hash) && target.hash !== location.hash };
       addEventListener("hashchange", () => (state.navigating = false), { once: true });
       addEventListener(
         "click",
         function check(event) {
-          state.hit = target.contains(event.target);
+          state.hit = target.contains(event.target) && !target.ariaDisabled;
           if (state.hit) {
             removeEventListener("click", check, true);
           } else {
@@ -136,7 +136,7 @@ class Reader {
   async answer(fields, said, where = "#outcome") {
     await this.fill(fields);
     await this.page.$eval("#outcome", (outcome) => outcome.replaceChildren());
-    await this.page.click("dialog[open] .primary");
+    await this.click(await this.page.$("dialog[open] .primary"));
     await this.sees(said, where);
   }
 
@@ -153,7 +153,7 @@ class Reader {
   }
 
   async signOut() {
-    await Promise.all([this.page.waitForNavigation(), this.page.click("#who button")]);
+    await Promise.all([this.page.waitForNavigation(), this.press("Sign out")]);
   }
 
   async downloaded(name) {

@@ -3,6 +3,7 @@
 export const RIGHTS = { view: 64, send: 1, receive: 2, schedule: 16, manage: 4, backup: 32, cluster: 8 };
 export const ROOT = "@root";
 const EVERYTHING = [{ scope: "*", rights: 15 }];
+const UNKNOWN = []; // Nothing is offered until the cluster has named the user's grants.
 const ANSWER_MS = 45000; // longer than the gateway waits for anything
 const EXTEND_MS = 30 * 60000;
 
@@ -129,15 +130,24 @@ export async function session(method, login) {
   const answer = await request(method, "/console/session", login);
   code = answer.code ?? "";
   extendedAt = method === "POST" ? Date.now() : 0;
-  Object.assign(me, { user: answer.user ?? "", person: answer.person ?? "", grants: EVERYTHING });
+  const user = answer.user ?? "";
+  Object.assign(me, { user, person: answer.person ?? "", grants: hasGrants(user) ? UNKNOWN : EVERYTHING });
   return answer;
 }
 
-/** Without a leader the rights are not known, and everything is offered. */
+const hasGrants = (user) => user && user !== ROOT;
+export const knowsRights = () => me.grants !== UNKNOWN;
+
+/** Read the user's grants. Returns whether they have changed. */
 export async function learnRights() {
-  if (me.user && me.user !== ROOT) {
-    me.grants = await everything("grant-list", { user: me.user }, "grants", "scope").catch(() => me.grants);
+  const { user } = me;
+  const grants = hasGrants(user) ? await everything("grant-list", { user }, "grants", "scope") : EVERYTHING;
+  if (user !== me.user) {
+    return false;
   }
+  const changed = !knowsRights() || JSON.stringify(grants) !== JSON.stringify(me.grants);
+  me.grants = grants;
+  return changed;
 }
 
 const covers = (scope, name) => (scope.endsWith("*") ? name.startsWith(scope.slice(0, -1)) : scope === name);

@@ -1,22 +1,14 @@
-// Questions before something is done, and the word that it was.
+// Dialogs: the questions before an action, and things that are only shown.
+import { perform } from "./action.js";
 import { node } from "./dom.js";
-import { count, sentence } from "./format.js";
-import { button, options } from "./parts.js";
-import { here, refresh, varied } from "./route.js";
+import { sentence } from "./format.js";
+import { options } from "./parts.js";
+import { here, varied } from "./route.js";
 
-const OUTCOME_MS = 8000;
 const dialog = document.getElementById("dialog");
-const outcome = document.getElementById("outcome");
-let outcomeTimer;
 
-/** Say what was done, and show its effect. */
-export function done(text) {
-  dialog.close();
-  outcome.textContent = text;
-  clearTimeout(outcomeTimer);
-  outcomeTimer = setTimeout(() => outcome.replaceChildren(), OUTCOME_MS);
-  refresh();
-}
+/** This is the only button that also works during an action. */
+const closeButton = () => node("button", { type: "button", class: "close", onclick: () => dialog.close() }, "Close");
 
 export function explain(error) {
   const doubt = error.http === 0 || error.http === 504;
@@ -67,41 +59,32 @@ function read(input) {
 }
 
 /**
- * Ask for `fields` (and for `more`, which are folded away), then run act(values, progress). It gives the sentence
- * that says what was done, or nothing when it has opened another dialog. A refusal stays in the dialog.
- * progress(ready, total) returns whether the dialog is still open. `confirm` is a name that must be typed first.
+ * Ask for `fields` (and for `more`, which are folded away), then let `perform` run act(values, progress). That returns
+ * the sentence that says what was done, or nothing when it has opened another dialog. An error stays in the dialog.
+ * `confirm` is a name that must be typed first.
  */
 export function ask({ title, text, fields = [], more, confirm, action, danger = Boolean(confirm), act }) {
   const error = node("p", { class: "notice bad", role: "alert" });
   const submit = node("button", { class: danger ? "primary danger" : "primary" }, action);
-  const leave = button("Close", () => dialog.close());
-  const progress = (ready, total) => {
-    submit.replaceChildren(total ? `${count(ready)} of ${count(total)}…` : `${count(ready)}…`);
-    return dialog.open && submit.isConnected;
-  };
-  const onsubmit = async (event) => {
-    event.preventDefault();
-    const inputs = [...event.target.querySelectorAll("[name]")];
+  const leave = closeButton();
+  const answer = (progress) => {
+    const inputs = [...submit.form.querySelectorAll("[name]")];
     const { confirmed, ...given } = Object.fromEntries(inputs.map((input) => [input.name, read(input)]));
-    error.textContent = confirmed === confirm ? "" : `The text does not match. Type ${confirm} exactly.`;
-    if (error.textContent || submit.ariaDisabled) {
-      return;
+    error.textContent = "";
+    if (confirmed !== confirm) {
+      throw new Error(`The text does not match. Type ${confirm} exactly.`);
     }
-    submit.ariaDisabled = "true";
-    try {
-      const said = await act(given, progress);
-      if (said) {
-        done(said);
-      }
-    } catch (refusal) {
+    return act(given, progress);
+  };
+  const onsubmit = (event) => {
+    event.preventDefault();
+    perform(submit, answer).catch((refusal) => {
       if (!dialog.open || !error.isConnected) {
-        throw refusal; // the reader has left the dialog: main.js tells
+        throw refusal; // The user has left the dialog, so main.js shows it.
       }
       error.textContent = explain(refusal);
       error.scrollIntoView({ block: "nearest" });
-    }
-    submit.ariaDisabled = null;
-    submit.textContent = action;
+    });
   };
   leave.autofocus = danger && !confirm && fields.length === 0; // a second Enter destroys nothing
   open(
@@ -121,15 +104,7 @@ export function ask({ title, text, fields = [], more, confirm, action, danger = 
 
 /** Show something, with a way back. */
 export function show(title, ...content) {
-  open(
-    title,
-    content,
-    node(
-      "div",
-      { class: "row end" },
-      button("Close", () => dialog.close()),
-    ),
-  );
+  open(title, content, node("div", { class: "row end" }, closeButton()));
 }
 
 let messageUrl; // the URL while the dialog shows a message, or a question about it

@@ -1,6 +1,6 @@
 // The Dead letters tab of a queue: its failed messages by error, wherever they are stored.
 import { may } from "./call.js";
-import { ask, done } from "./dialog.js";
+import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { describeCounted, groupsOf, groupTable } from "./errors.js";
 import { count, some, time } from "./format.js";
@@ -93,9 +93,9 @@ function tools({ name, dead, parked, attributes }, view, errors) {
   const retrySelected = async () => {
     const outcome = await retryFailed(name, selection());
     selectAll(false);
-    done(outcome);
+    return outcome;
   };
-  const deleteSelected = async () => {
+  const deleteSelected = () => {
     const which = selection();
     ask({
       title: `Delete ${some(which.entries.length, "dead letter")}?`,
@@ -114,7 +114,7 @@ function tools({ name, dead, parked, attributes }, view, errors) {
     ),
     button("Retry selected", retrySelected, "selection"),
     button("Delete selected", deleteSelected, "selection danger"),
-    view.task || narrowing
+    view.task || view.error || narrowing
       ? [button("Retry matching", matches("retry")), button("Delete matching", matches("remove"), "danger")]
       : [
           button("Retry all", all.retry),

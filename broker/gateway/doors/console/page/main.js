@@ -1,5 +1,6 @@
 // Which page is shown, when it is asked for again, and how old its figures are.
-import { learnRights, may, me, ROOT, session } from "./call.js";
+import { markButtons, viewIsShown } from "./action.js";
+import { knowsRights, learnRights, may, me, ROOT, session } from "./call.js";
 import { cluster } from "./cluster.js";
 import { connectionPage, connections } from "./connections.js";
 import { explain, show } from "./dialog.js";
@@ -12,7 +13,7 @@ import { policies } from "./policies.js";
 import { nodeProcess } from "./process.js";
 import { queue } from "./queue.js";
 import { queues } from "./queues.js";
-import { address, here } from "./route.js";
+import { address, here, refresh } from "./route.js";
 import { signInForm } from "./sign_in.js";
 import { topic, topics } from "./topics.js";
 import { user, users } from "./users.js";
@@ -61,6 +62,7 @@ function present({ title, actions, content }, place) {
     main,
     node("div", { "data-key": place }, node("div", { class: "head" }, node("h1", {}, title), row(actions)), content),
   );
+  viewIsShown();
   if (moved) {
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
@@ -126,9 +128,24 @@ function later(ms, step = draw) {
   }
 }
 
+let watchingRights = false;
+
+/** Grants can change at any time. They are read in the background, because that takes seconds without a leader. */
+async function watchRights() {
+  if (!watchingRights) {
+    watchingRights = true;
+    const changed = await learnRights().catch(() => false); // the page's own calls report errors
+    watchingRights = false;
+    if (changed) {
+      refresh();
+    }
+  }
+}
+
 /** For a page that is not refreshed. */
 function watchOnly() {
   watchNodes();
+  watchRights();
   later(Number(part("pace").value), watchOnly);
 }
 
@@ -138,14 +155,20 @@ async function load({ page, name, view }) {
     if (!signed_in && !open) {
       throw Object.assign(new Error("nobody is signed in"), { http: 401 });
     }
-    await learnRights();
+    await learnRights().catch(() => {}); // The cluster's page must also open without a leader.
     admitted = true;
+  } else {
+    watchRights();
   }
   navigation();
   const shownPage = PAGES.get(page) ?? cluster;
   part("nodes").hidden = shownPage === cluster; // it has the details
   if (shownPage !== cluster) {
     watchNodes();
+    if (!knowsRights()) {
+      await learnRights();
+      navigation();
+    }
   }
   return shownPage(name, view);
 }
@@ -186,6 +209,7 @@ async function draw() {
   main.removeAttribute("aria-busy");
   if (page.error) {
     failed(page.error, place);
+    markButtons();
     return;
   }
   present(page, place);
@@ -202,6 +226,7 @@ async function draw() {
 /** The reader has changed something: what is on the screen is known to be out of date. */
 function redraw() {
   main.setAttribute("aria-busy", "true");
+  markButtons();
   draw();
 }
 

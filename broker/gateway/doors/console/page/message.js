@@ -1,7 +1,7 @@
 // One message: its content, its history, and what can be done with it.
 import { allSteps, call, exactText, inSteps, may } from "./call.js";
 import { DELAY, DELIVER_AT, PRIORITY } from "./compose.js";
-import { ask, done, showMessage } from "./dialog.js";
+import { ask, showMessage } from "./dialog.js";
 import { download, node, patch } from "./dom.js";
 import { bytes, count, errorLine, indented, some, time, withLocalTimes } from "./format.js";
 import { block, followedStatus, statusOf } from "./job.js";
@@ -86,8 +86,9 @@ export const bodyButton = (message, queue) =>
         return;
       }
       showMessage(queue, message.id, "Message", describe(message, queue, why, job));
-      const explanation = await whyNotDelivered(home, { id: message.id }).catch(({ message: cause }) => cause);
-      patch(why, whyParts(message, explanation));
+      whyNotDelivered(home, { id: message.id })
+        .catch(({ message: cause }) => cause)
+        .then((explanation) => patch(why, whyParts(message, explanation)));
     },
     "text",
   );
@@ -179,7 +180,7 @@ export function deadLetterActions(source, message) {
       act: () => deleteFailed(source, which),
     });
   return {
-    retry: button("Retry", () => retryFailed(source, which).then(done)),
+    retry: button("Retry", () => retryFailed(source, which)),
     remove: button("Delete", remove, "danger"),
   };
 }
@@ -190,7 +191,7 @@ export function actions(queue, message) {
   const which = { queue, id: message.id };
   const { fire, move, priority, revoke, cancel } = changes(which, `the message “${excerpt(message, 60)}”`);
   const again = (name, operation) =>
-    button(name, async () => done(`${some((await call(operation, which)).count, "message")} ready again.`));
+    button(name, async () => `${some((await call(operation, which)).count, "message")} ready again.`);
   const byState = {
     ready: [
       dead ? dead.retry : priority,

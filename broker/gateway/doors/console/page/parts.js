@@ -1,12 +1,16 @@
 // The parts that pages are made of: tables, cards, buttons, links, filters.
+import { perform } from "./action.js";
 import { node } from "./dom.js";
 import { address, here, varied, vary } from "./route.js";
 
 export const PAGE_ROWS = 50;
 
 export const link = (page, name, view) => node("a", { href: address(page, name, view) }, name);
-export const button = (text, press, kind) =>
-  node("button", { type: "button", onclick: press, class: kind, "data-key": text }, text);
+/** `work` is run by `perform`. */
+export function button(text, work, kind) {
+  const onclick = (event) => perform(event.currentTarget, work);
+  return node("button", { type: "button", onclick, class: kind, "data-key": text }, text);
+}
 export const row = (...content) => node("div", { class: "row" }, content);
 export const badge = (text, kind = "") => node("span", { class: `badge ${kind}` }, text);
 export const soft = (...content) => node("p", { class: "soft" }, content);

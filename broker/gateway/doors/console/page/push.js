@@ -1,7 +1,7 @@
 // The Push tab of a queue: its target, the gateways that serve it, and this gateway's recent requests.
 import { call, may, request } from "./call.js";
 import { send } from "./compose.js";
-import { ask, done, show } from "./dialog.js";
+import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { showFound } from "./find.js";
 import { count, DURATIONS, exact, span, time } from "./format.js";
@@ -129,7 +129,7 @@ async function showSecret(queue) {
 
 function controls(queue, target) {
   const control = (name, kind, outcome) =>
-    button(name, () => call("push-control", { queue, kind }).then(() => done(outcome)));
+    button(name, () => call("push-control", { queue, kind }).then(() => outcome));
   return [
     target.state === HELD && control("Try now", "resume", "The hold is ended."),
     target.state === STOPPED

@@ -4,7 +4,7 @@ import { call, inSteps, may, queueNow, when } from "./call.js";
 import { send } from "./compose.js";
 import { clients } from "./connections.js";
 import { contents } from "./contents.js";
-import { ask, done } from "./dialog.js";
+import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { failed } from "./failed.js";
 import { explainQueue, find } from "./find.js";
@@ -259,7 +259,7 @@ export async function queue(name, view) {
     tabs.has("recurring") && redrives(one),
     tabs.get(tab)({ ...one, history, target }, { ...view, tab }),
   ]);
-  const resume = () => call("pause", { queue: name, mode: 0 }).then(() => done(`Resumed ${name}.`));
+  const resume = () => call("pause", { queue: name, mode: 0 }).then(() => `Resumed ${name}.`);
   return {
     title: name,
     // These look at every topic, group or message.

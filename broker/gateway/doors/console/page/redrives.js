@@ -1,6 +1,6 @@
 // Messages on their way to another queue: dead letters that go back, or a queue that moves.
 import { call, may, queueNow } from "./call.js";
-import { ask, done } from "./dialog.js";
+import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, some, time } from "./format.js";
 import { badge, button, link, section, table } from "./parts.js";
@@ -75,7 +75,7 @@ function controls(task) {
   return [task.state === RUNNING ? "Pause" : "Resume", "Stop"].map((name) => {
     const [kind, said] = CONTROLS[name];
     return button(name, () =>
-      call("redrive-control", { redrive: task.redrive, kind }).then(() => done(`The redrive is ${said}.`)),
+      call("redrive-control", { redrive: task.redrive, kind }).then(() => `The redrive is ${said}.`),
     );
   });
 }

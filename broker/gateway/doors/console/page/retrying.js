@@ -1,6 +1,6 @@
 // The messages of a queue that wait for a retry, by error: retry them now, park them or delete them.
 import { may } from "./call.js";
-import { ask, done } from "./dialog.js";
+import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { describeCounted, groupsOf, groupTable } from "./errors.js";
 import { messages } from "./messages.js";
@@ -46,7 +46,7 @@ function buttons(queue, which, what, noun) {
       act: () => change(queue, "delete", which),
     });
   return [
-    button(`Retry ${noun} now`, () => change(queue, "retry", which).then(done)),
+    button(`Retry ${noun} now`, () => change(queue, "retry", which)),
     button("Retry at a rate", retryGradually),
     button(`Park ${noun}`, park),
     button(`Delete ${noun}`, remove, "danger"),

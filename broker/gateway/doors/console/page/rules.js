@@ -1,7 +1,7 @@
 // Recurring messages of a queue.
 import { call, may } from "./call.js";
 import { BODY, DETAILS, entryOf } from "./compose.js";
-import { ask, done } from "./dialog.js";
+import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, DURATIONS, exact, time } from "./format.js";
 import { excerpt } from "./message.js";
@@ -79,7 +79,7 @@ export async function rules({ name: queue }, { after, rule }) {
       : await call("recur-list", { queue, after, key: rule || undefined, limit: PAGE_ROWS });
   const manages = may("manage", queue);
   const actions = ({ key }) => [
-    button("Run now", () => call("recur-run", { queue, key }).then(() => done(`Sent the message of ${key}.`))),
+    button("Run now", () => call("recur-run", { queue, key }).then(() => `Sent the message of ${key}.`)),
     button("Remove", () => remove(queue, key), "danger"),
   ];
   return [

@@ -1,4 +1,5 @@
 // The form for a user's password or a token.
+import { perform } from "./action.js";
 import { me, session } from "./call.js";
 import { field } from "./dialog.js";
 import { node } from "./dom.js";
@@ -9,8 +10,12 @@ export function signInForm(then) {
   const onsubmit = (event) => {
     const error = event.target.querySelector("[role=alert]");
     event.preventDefault();
-    error.replaceChildren();
-    session("POST", Object.fromEntries(new FormData(event.target))).then(then, (refusal) =>
+    const signIn = async () => {
+      error.replaceChildren();
+      await session("POST", Object.fromEntries(new FormData(event.target)));
+      await then();
+    };
+    perform(event.target.querySelector("button"), signIn).catch((refusal) =>
       error.replaceChildren(sentence(refusal.message)),
     );
   };

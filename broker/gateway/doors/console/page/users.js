@@ -1,6 +1,6 @@
 // Users with their passwords, rights, tokens and access keys.
 import { call, everything, learnRights, may, me, RIGHTS, request } from "./call.js";
-import { ask, done, show } from "./dialog.js";
+import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { some, time } from "./format.js";
 import { badge, button, link, notice, PAGE_ROWS, pager, section, table } from "./parts.js";
@@ -206,7 +206,7 @@ export async function user(name) {
     everything("token-list", { user: name }, "tokens", "name"),
     admin && lookUp(name),
   ]);
-  const enable = () => call("user-set", { user: name }).then(() => done(`Enabled ${name}.`));
+  const enable = () => call("user-set", { user: name }).then(() => `Enabled ${name}.`);
   return {
     title: `User ${name}`,
     actions: [
