@@ -425,7 +425,8 @@ static void check_filter(struct definitions *d, const struct object *o,
             "the filter has a no-break space or an invisible character: remove it, "
             "or add --force if it belongs to the tag");
     } else if (doubt != NULL && !d->force) {
-        object_problem(d, o, "filter", "%s; if you do mean that tag, add --force", doubt);
+        object_problem(d, o, "filter", "%s; if you do mean that tag, add --force",
+                       doubt);
     }
 }
 

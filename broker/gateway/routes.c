@@ -106,7 +106,8 @@ static void handle_sqs(struct gateway *g, struct http_request *request)
         http_add_header(request, "Allow", "GET, POST");
         http_answer_text(request, 405, "SQS accepts only GET and POST");
     } else if (!reject_forged(g, request)) {
-        const struct sqs_config config = {g->logins, g->options.key_secret, g->options.encrypted_disks};
+        const struct sqs_config config = {g->logins, g->options.key_secret,
+                                          g->options.encrypted_disks};
 
         sqs_handle(&config, token_of(g, request), request);
     }

@@ -329,7 +329,8 @@ static int write_map(struct writer *w, const struct field *f, const char *name,
         case JSON_STRING:
             if (is_amount(f, key, value, &amount)) {
                 pack_int(&w->out, amount);
-            } else if (kind_of(f, key) == UNIT_MS && unit_is_ambiguous(json_string_value(value))) {
+            } else if (kind_of(f, key) == UNIT_MS &&
+                       unit_is_ambiguous(json_string_value(value))) {
                 return refuse(w, name, "%s.%.64s %s", name, key,
                               unit_duration_problem(json_string_value(value)));
             } else if (is_waits(f, key) && unit_simplify_waits(json_string_value(value),

@@ -220,10 +220,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         operations[(data[0] & ~FORM) % (sizeof operations / sizeof operations[0])]);
     arena_init(&request.arena, ARENA_BYTES);
     request.body = scene.body;
-    sqs_handle(&(struct sqs_config){.logins = (struct logins *)(uintptr_t)&scene,
-                                    .key_secret = (scene.says & 64) != 0 ? "secret" : "",
-                                    .encrypted_disks = size % 2 == 0},
-               NULL, &request);
+    sqs_handle(
+        &(struct sqs_config){.logins = (struct logins *)(uintptr_t)&scene,
+                             .key_secret = (scene.says & 64) != 0 ? "secret" : "",
+                             .encrypted_disks = size % 2 == 0},
+        NULL, &request);
     CHECK(scene.answers == 1);
     arena_done(&request.arena);
     free(body);

@@ -102,7 +102,8 @@ bool leader_fire(struct episode *e)
         for (int k = 0; k < 2; k++) {
             uint32_t holder = e->model.topics[i].holder[k];
             /* Timers that wait spend a part of each FIRE that names them. */
-            const bool waits = k == 0 && model_timers_wait(&e->model, &e->model.topics[i]);
+            const bool waits =
+                k == 0 && model_timers_wait(&e->model, &e->model.topics[i]);
 
             while (holder != 0 && rig_fire(&e->rig, holder) > 0 && !waits) {
             }

@@ -185,8 +185,9 @@ static void damage_index_unnoticed(unsigned host)
 static bool votes(unsigned host)
 {
     const struct member *m =
-        host_leader() == 0 ? NULL
-                           : roster_newest(driver_membership(host_log(host_leader())->driver), host);
+        host_leader() == 0
+            ? NULL
+            : roster_newest(driver_membership(host_log(host_leader())->driver), host);
 
     return m != NULL && m->role == MEMBER_VOTER;
 }
@@ -210,7 +211,8 @@ static void lose_a_disk_beside_unnoticed_damage(struct fault *f)
     replace_disk(c.third);
     probe_pause(VERDICT_MS);
     if (votes(c.third)) {
-        violation(scene.verdict, "a new member votes, although the other two have different states");
+        violation(scene.verdict,
+                  "a new member votes, although the other two have different states");
         return;
     }
     AWAIT(host_leader() != 0 && raftlog_problem(host_log(host_leader())) != NULL);

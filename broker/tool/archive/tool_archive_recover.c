@@ -540,9 +540,10 @@ static int check_foreign(const struct recovery *r)
         fprintf(stderr, "holdfast: archive recover: %s, which needs --force\n", why);
         return TOOL_DONE;
     }
-    return tool_failed(r->tool, why,
-                       "name the right cluster with --cluster, or add --force if you have "
-                       "restored it since");
+    return tool_failed(
+        r->tool, why,
+        "name the right cluster with --cluster, or add --force if you have "
+        "restored it since");
 }
 
 /* The replay may take long, so a wrong address or login is found before it. */

@@ -156,8 +156,8 @@ static int make_room(struct archiver *a, struct archive_catalog *c)
 
     (void)unlinkat(c->folder_fd, ARCHIVER_PARTIAL_BASE, 0);
     (void)archive_note_read(c->folder_fd, ARCHIVE_COPIED, copied, COPIED_NUMBERS);
-    rc = archive_retire(c, archiver_horizon(a),
-                        a->on_close != NULL ? copied : NULL, &a->error);
+    rc = archive_retire(c, archiver_horizon(a), a->on_close != NULL ? copied : NULL,
+                        &a->error);
     memcpy(path, c->path, sizeof path);
     archive_catalog_done(c);
     return rc == HF_OK ? archive_catalog_load(c, path, &a->error) : rc;

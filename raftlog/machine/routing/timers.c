@@ -44,7 +44,7 @@ static uint32_t route_due(struct machine *m, struct queue *q, uint32_t *budget)
         cost += match_compile_records(&audience.subs[i]);
     }
     q->waits_for_audience = publish_frozen_subscriber(&audience) != NULL ||
-                              publish_check_audience(m, &audience, NULL) != HF_OK;
+                            publish_check_audience(m, &audience, NULL) != HF_OK;
     if (q->waits_for_audience) {
         m->timers_wait = true;
         return cost;

@@ -20,19 +20,22 @@ static struct tally count_voters(struct raftlog *r)
 {
     const struct membership *m = driver_membership(r->driver);
     const struct compare *own = &r->compare;
-    const bool is_recent = own->index >= r->agreement.membership_index && !own->saw_damage;
+    const bool is_recent =
+        own->index >= r->agreement.membership_index && !own->saw_damage;
     struct tally tally = {.voters = 1, .agreeing = 1};
 
     for (uint32_t i = 0; i < m->count; i++) {
         const struct peer_report *p = report_of(r, m->members[i].raft_id);
 
         if (m->members[i].role != MEMBER_VOTER || m->members[i].raft_id == r->raft_id ||
-            (p != NULL && (p->damaged || p->rolled_back || p->halt.failure.kind != FAILURE_NONE))) {
+            (p != NULL &&
+             (p->damaged || p->rolled_back || p->halt.failure.kind != FAILURE_NONE))) {
             continue;
         }
         tally.voters++;
         if (is_recent && p != NULL && p->digest_index == own->index) {
-            const bool agrees = p->digest == own->value || id_set_count(&r->repair.lost) > 0;
+            const bool agrees =
+                p->digest == own->value || id_set_count(&r->repair.lost) > 0;
 
             tally.agreeing += agrees;
             tally.differing += !agrees;
@@ -48,7 +51,8 @@ static void call_if_due(struct raftlog *r)
     const int64_t now_ms = node_mono(r);
 
     if (compare_busy(r)) {
-        a->next_call_ms = MAX(a->next_call_ms, now_ms + 4 * (now_ms - r->compare.begun_ms));
+        a->next_call_ms =
+            MAX(a->next_call_ms, now_ms + 4 * (now_ms - r->compare.begun_ms));
     } else if (now_ms >= a->next_call_ms) {
         compare_call(r);
         a->next_call_ms = now_ms + a->pause_ms;
@@ -80,8 +84,10 @@ bool agreement_allows_promotion(struct raftlog *r)
     if (!a->is_split && tally.voters - tally.differing <= tally.voters / 2) {
         a->is_split = true;
         node_note(r, RAFTLOG_ERROR,
-                  "at entry %" PRIu64 " the voters' states differ, and no majority shows which is "
-                  "damaged, so no new member is filled: wipe none of them, and remove the node "
+                  "at entry %" PRIu64
+                  " the voters' states differ, and no majority shows which is "
+                  "damaged, so no new member is filled: wipe none of them, and remove "
+                  "the node "
                   "whose disk or memory you suspect with 'holdfast cluster remove'",
                   r->compare.index);
     }

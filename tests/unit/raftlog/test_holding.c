@@ -659,8 +659,8 @@ static void a_recall_finds_a_copy_behind_many_ready_ones(void **state)
 static int publish_now(struct rig *r)
 {
     struct op_send_entry entry = {.body = slice_text("now")};
-    const struct op_request publish = {.op = OP_PUBLISH,
-                                       .publish = {.topic = TOPIC, .entries = &entry, .count = 1}};
+    const struct op_request publish = {
+        .op = OP_PUBLISH, .publish = {.topic = TOPIC, .entries = &entry, .count = 1}};
 
     return rig_apply(r, &publish)->publish.results[0].error.status;
 }
@@ -676,7 +676,8 @@ static void a_topic_without_a_subscriber_loses_nothing(void **state)
     rig_cross(r, 11);
     assert_int_equal(publish_now(r), HF_E_NO_SUBSCRIBER);
     undecided = prepare(r);
-    assert_int_equal(decide(r, "t", undecided, DECISION_COMMIT)->error.status, HF_E_NO_SUBSCRIBER);
+    assert_int_equal(decide(r, "t", undecided, DECISION_COMMIT)->error.status,
+                     HF_E_NO_SUBSCRIBER);
     assert_int_equal(timer(r, "kept", 10).error.status, HF_OK);
     pass(r, 11);
     assert_int_equal(rig_fire_due(r), 0); /* The leader does not keep trying. */
@@ -684,7 +685,8 @@ static void a_topic_without_a_subscriber_loses_nothing(void **state)
     subscribe(r, "q", false);
     pass(r, 1);
     assert_int_equal(rig_stats(r, "q")->ready, 1);
-    assert_int_equal(decide(r, "t", undecided, DECISION_COMMIT)->topic_decide.queues, 1);
+    assert_int_equal(decide(r, "t", undecided, DECISION_COMMIT)->topic_decide.queues,
+                     1);
     assert_int_equal(publish_now(r), HF_OK);
     assert_int_equal(rig_stats(r, "q")->ready, 3);
 }
@@ -697,7 +699,8 @@ static void a_history_takes_the_timers_that_have_waited(void **state)
     assert_int_equal(timer(r, "kept", 10).error.status, HF_OK);
     pass(r, 11);
     assert_int_equal(look(r, show)->topic_list.topics[0].scheduled, 1);
-    assert_int_equal(apply(r, (struct op_request){.op = OP_TOPIC_HISTORY, .topic_history.topic = TOPIC}),
+    assert_int_equal(apply(r, (struct op_request){.op = OP_TOPIC_HISTORY,
+                                                  .topic_history.topic = TOPIC}),
                      HF_OK);
     pass(r, 1);
     assert_int_equal(look(r, show)->topic_list.topics[0].history_messages, 1);
@@ -714,7 +717,8 @@ int main(void)
         T(limits_of_a_subscriber_reject_new_messages_but_not_held_ones),
         T(max_held_bounds_what_a_topic_holds),
         T(the_first_decision_counts),
-        rig_test_from(10, a_topic_without_a_subscriber_loses_nothing, setup, rig_teardown_sound),
+        rig_test_from(10, a_topic_without_a_subscriber_loses_nothing, setup,
+                      rig_teardown_sound),
         T(a_history_takes_the_timers_that_have_waited),
         T(a_repeated_prepare_stores_one_message),
         T(checks_count_only_when_somebody_asks_and_never_drop),

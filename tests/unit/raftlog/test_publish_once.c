@@ -120,7 +120,8 @@ static void a_rejected_or_unrouted_publish_leaves_its_id_free(void **state)
     assert_int_equal(rig_stats(r, "a")->sent, 1);
 
     MUST(r, TOPIC_CREATE, topic_create, .topic = T("empty"));
-    MUST(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = T("empty"), .queue = T("b"), .filter = T("other"));
+    MUST(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = T("empty"), .queue = T("b"),
+         .filter = T("other"));
     assert_int_equal(publish(r, "empty", "d").error.status, HF_OK);
     assert_int_equal(show(r, "empty")->unrouted, 1);
     subscribe(r, "empty", "a");

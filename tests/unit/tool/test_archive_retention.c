@@ -100,8 +100,9 @@ static bool prune_one_archive(void)
     const uint64_t horizon = below(last + 1);
     /* Either measure may be ahead: the date after a jump, and seen time if bases of an old level have an offset. */
     const uint64_t wrong = below(3);
-    const struct archive_horizon given = {.date_ms = (int64_t)(wrong == 0 ? last : horizon),
-                                          .seen_ms = (int64_t)(wrong == 1 ? last : horizon)};
+    const struct archive_horizon given = {
+        .date_ms = (int64_t)(wrong == 0 ? last : horizon),
+        .seen_ms = (int64_t)(wrong == 1 ? last : horizon)};
     const uint64_t verified[VERIFIED_NUMBERS] = {[VERIFIED_FAILED] = below(4) == 0};
     const uint64_t note[COPIED_NUMBERS] = {
         [COPIED_LOG_FIRST] = below(last + 2), [COPIED_BASE_INDEX] = below(last + 2)};

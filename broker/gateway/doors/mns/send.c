@@ -212,7 +212,7 @@ void mns_publish(struct mns_call *c)
     }
     c->state = entry;
     /* MNS accepts and drops a message for a topic without subscriptions. */
-    request.publish =
-        (struct op_publish){.topic = c->name, .entries = entry, .count = 1, .force = true};
+    request.publish = (struct op_publish){
+        .topic = c->name, .entries = entry, .count = 1, .force = true};
     call_send(&c->call, &request, on_published);
 }

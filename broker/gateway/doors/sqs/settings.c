@@ -210,7 +210,8 @@ static bool is_denial(const json_t *statement)
 }
 
 /* A policy is stored but not enforced, so it must not promise to keep anybody out. */
-static bool check_policy(const struct setting *s, const char *text, struct sqs_refusal *refusal)
+static bool check_policy(const struct setting *s, const char *text,
+                         struct sqs_refusal *refusal)
 {
     json_t *policy = json_read(slice_text(text), 0, NULL);
     const json_t *statements = json_object_get(policy, "Statement");
@@ -222,9 +223,10 @@ static bool check_policy(const struct setting *s, const char *text, struct sqs_r
     }
     json_decref(policy);
     if (denies) {
-        return sqs_fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
-                             "Invalid value for the parameter Policy. Reason: Holdfast does not "
-                             "enforce a Deny statement. Remove it, and use Holdfast's permissions.");
+        return sqs_fault_set(
+            refusal, FAULT_ATTRIBUTE_VALUE,
+            "Invalid value for the parameter Policy. Reason: Holdfast does not "
+            "enforce a Deny statement. Remove it, and use Holdfast's permissions.");
     }
     return is_object || wrong_value(refusal, s->name);
 }
@@ -325,11 +327,12 @@ static bool write_encryption(const struct sqs_call *c, const json_t *given,
             "time. You can either enable KMS SSE or SQS SSE.");
     }
     if ((by_service || by_key) && !c->encrypted_disks) {
-        return sqs_fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
-                             "Invalid value for the parameter %s. Reason: Holdfast does not "
-                             "encrypt messages. Remove it, or encrypt the nodes' disks and start "
-                             "the gateway with --encrypted-disks.",
-                             by_key ? key : managed);
+        return sqs_fault_set(
+            refusal, FAULT_ATTRIBUTE_VALUE,
+            "Invalid value for the parameter %s. Reason: Holdfast does not "
+            "encrypt messages. Remove it, or encrypt the nodes' disks and start "
+            "the gateway with --encrypted-disks.",
+            by_key ? key : managed);
     }
     if (by_service && json_object_get(given, key) == NULL) {
         pairs_nil(labels, SETTINGS_LABEL "KmsMasterKeyId");

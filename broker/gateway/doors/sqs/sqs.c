@@ -214,7 +214,8 @@ void sqs_reject(struct http_request *http, const struct op_error *error)
     sqs_refuse(c, &refusal);
 }
 
-void sqs_handle(const struct sqs_config *config, const char *token, struct http_request *http)
+void sqs_handle(const struct sqs_config *config, const char *token,
+                struct http_request *http)
 {
     char key[ACCESS_KEY_SECRET_BYTES] = "";
     struct sqs_refusal refusal;
