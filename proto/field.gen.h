@@ -408,6 +408,7 @@
     X(FIRST_FAILED_AT, 741, "first_failed_at", "int") \
     X(MISSING, 742, "missing", "uint") \
     X(GROUPS, 780, "groups", "maps") \
+    X(ON_DEPENDENTS, 800, "on_dependents", "uint") \
     X(MEANS, 900, "means", "uint") \
     X(REQUIRE_SUCCESS, 901, "require_success", "bool") \
     X(STUCK, 902, "stuck", "bool") \

@@ -94,6 +94,7 @@ enum hf_status {
     HF_E_ALREADY_DECIDED = -39,
     HF_E_FORCE_REQUIRED = -40,
     HF_E_NO_SUBSCRIBER = -43,
+    HF_E_HAS_DEPENDENTS = -46,
     HF_E_BUNDLE_ENDED = -48
 };
 /* END statuses */
@@ -1902,6 +1903,15 @@ HF_API int hf_user_limit(struct hf_client *client, const char *user, unsigned co
 HF_API unsigned hf_user_limit_of(const struct hf_users *users, size_t which);
 /* Unix ms when the next token or access key of users->items[which] expires; 0 = none will. */
 HF_API int64_t hf_user_token_expiry_of(const struct hf_users *users, size_t which);
+
+/* What becomes of the subscriptions, dead-letter targets, redrives and push targets through which a
+ * user would keep access. With 0, and in the functions without `on_dependents`, a call that finds
+ * any fails with HF_E_HAS_DEPENDENTS. */
+enum hf_on_dependents { HF_KEEP_DEPENDENTS = 1, HF_REMOVE_DEPENDENTS = 2 };
+
+/* Disable a user, who is created if necessary. It is disabled after HF_E_HAS_DEPENDENTS too. */
+HF_API int hf_user_disable(struct hf_client *client, const char *user,
+                           unsigned on_dependents, struct hf_error *error);
 /* With its tokens and grants; its connections end. HF_E_NOT_FOUND. */
 HF_API int hf_user_remove(struct hf_client *client, const char *user,
                           struct hf_error *error);
@@ -1928,6 +1938,9 @@ HF_API void hf_tokens_free(struct hf_tokens *tokens);
  * hf_right, in place of what was granted with this scope; 0 takes it back. */
 HF_API int hf_grant_set(struct hf_client *client, const char *user, const char *scope,
                         unsigned rights, struct hf_error *error);
+HF_API int hf_grant_set_with(struct hf_client *client, const char *user, const char *scope,
+                             unsigned rights, unsigned on_dependents,
+                             struct hf_error *error);
 HF_API int hf_grant_list(struct hf_client *client, const char *user, const char *after,
                          unsigned limit, struct hf_grants **out,
                          struct hf_error *error);
@@ -1960,6 +1973,14 @@ HF_API int hf_topic_keep_history_with(struct hf_client *client, const char *topi
  * NULL): it already existed. */
 HF_API int hf_topic_create_with(struct hf_client *client, const char *topic,
                                 int reserve, int *existed, struct hf_error *error);
+
+/* Remove a user, with all tokens and grants. The user's connections are closed.
+ * Fails with NotFound if there is no such user. If GRANT_DEPENDENTS lists anything
+ * for the user, it fails with HasDependents and changes nothing, unless it has
+ * `on_dependents`. on_dependents (0 to leave it out): what becomes of the user's
+ * dependents: 1 keep them, 2 remove them. */
+HF_API int hf_user_remove_with(struct hf_client *client, const char *user,
+                               unsigned on_dependents, struct hf_error *error);
 
 /* Change the settings of a topic. A setting that is absent stays as it is.
  * check_after (NULL to leave it out): time from a prepare to its first check; 6 s at

@@ -343,6 +343,12 @@ enum dependent_kind {
     DEPENDENT_DEAD_LETTER = 2,
     DEPENDENT_REDRIVE = 3,
     DEPENDENT_PUSH_TARGET = 4,
+    DEPENDENT_DEFAULT_USER = 5,
+};
+
+enum on_dependents {
+    ON_DEPENDENTS_KEEP = 1,
+    ON_DEPENDENTS_REMOVE = 2,
 };
 
 enum push_state {
@@ -1431,12 +1437,17 @@ struct op_user_set {
     struct slice stored_key; /* StoredKey of the verifier; 32 bytes */
     struct slice server_key; /* ServerKey of the verifier; 32 bytes */
     bool disabled; /* the user cannot log in, and open connections are closed */
+    /* with `disabled`, what becomes of the user's push targets: 1 keep them, 2
+     * remove them; 1..2 */
+    enum on_dependents on_dependents;
 };
 
 /* With its tokens and rights. */
 struct op_user_remove {
     /* name of the user; the same characters as in a queue name; 1..LIMIT_USER bytes */
     struct slice user;
+    /* what becomes of the user's dependents: 1 keep them, 2 remove them; 1..2 */
+    enum on_dependents on_dependents;
 };
 
 struct op_user_list {
@@ -1483,6 +1494,9 @@ struct op_grant_set {
     /* a name, a prefix followed by `*`, or `*` for all; 1..LIMIT_SCOPE bytes */
     struct slice scope;
     uint32_t rights; /* sum of the permissions; 0 removes the grant; 0..127 */
+    /* what becomes of the dependents of a permission that is taken away: 1 keep
+     * them, 2 remove them; 1..2 */
+    enum on_dependents on_dependents;
 };
 
 struct op_grant_list {
@@ -1506,8 +1520,12 @@ struct op_user_limit {
 struct op_grant_dependents {
     /* name of the user; the same characters as in a queue name; 1..LIMIT_USER bytes */
     struct slice user;
-    /* the scope of the grant that was revoked or reduced; 1..LIMIT_SCOPE bytes */
+    /* the scope of the grant that is revoked or reduced; 1..LIMIT_SCOPE bytes */
     struct slice scope;
+    bool has_rights;
+    /* answer as if the grant on `scope` had these permissions; absent = as it is;
+     * 0..127 */
+    uint32_t rights;
 };
 
 struct op_topic_recall {
@@ -2854,9 +2872,10 @@ struct op_grant_list_reply {
 };
 
 struct op_dependent {
-    /* 1 subscription, 2 dead-letter target, 3 redrive, 4 push target */
+    /* 1 subscription, 2 dead-letter target, 3 redrive, 4 push target, 5 default user */
     enum dependent_kind kind;
-    struct slice source; /* the topic or queue that the messages come from */
+    /* the topic or queue that the messages come from; empty for the default user */
+    struct slice source;
     /* the queue that they go to, or the start of a push target's URL without its
      * query */
     struct slice target;

@@ -26,6 +26,7 @@ _Static_assert(sizeof(enum redrive_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum node_role) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum condition) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum dependent_kind) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum on_dependents) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum retrying_action) == 4, "decoded as KIND_U32");
@@ -59,6 +60,7 @@ static const struct enumeration redrive_control_names = {"redrive_control",
 static const struct enumeration recur_catch_up_names = {"recur_catch_up",
                                                         "|skip|one|all"};
 static const struct enumeration recur_overlap_names = {"recur_overlap", "|allow|skip"};
+static const struct enumeration on_dependents_names = {"on_dependents", "|keep|remove"};
 static const struct enumeration push_control_names = {"push_control",
                                                       "|hold|recover|note|stop|resume"};
 static const struct enumeration decision_names = {"decision", "|commit|rollback"};
@@ -78,7 +80,7 @@ static const struct enumeration suspicion_names = {"suspicion", "none|first|repe
 static const struct enumeration redrive_state_names = {"redrive_state",
                                                        "|running|paused|done|cancelled|failed"};
 static const struct enumeration dependent_kind_names = {"dependent_kind",
-                                                        "|subscription|dead_letter|redrive|push_target"};
+                                                        "|subscription|dead_letter|redrive|push_target|default_user"};
 static const struct enumeration push_state_names = {"push_state",
                                                     "|active|held|trying|stopped|unreachable"};
 static const struct enumeration attempt_outcome_names = {"attempt_outcome",
@@ -2320,6 +2322,10 @@ static const struct field op_user_set_fields[] = {
     {.number = FIELD_DISABLED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_user_set, disabled), .high = 1,
      .meaning = "the user cannot log in, and open connections are closed"},
+    {.number = FIELD_ON_DEPENDENTS, .kind = KIND_U32,
+     .offset = offsetof(struct op_user_set, on_dependents), .low = 1, .high = 2,
+     .words = "keep|remove", .enumeration = &on_dependents_names,
+     .meaning = "with `disabled`, what becomes of the user's push targets: 1 keep them, 2 remove them"},
 };
 
 static uint64_t op_user_set_present(const void *base)
@@ -2332,7 +2338,8 @@ static uint64_t op_user_set_present(const void *base)
            (uint64_t)(r->iterations != 0) << 2 |
            (uint64_t)(r->stored_key.data != NULL) << 3 |
            (uint64_t)(r->server_key.data != NULL) << 4 |
-           (uint64_t)(r->disabled) << 5;
+           (uint64_t)(r->disabled) << 5 |
+           (uint64_t)(r->on_dependents != 0) << 6;
 }
 
 static const struct field op_user_remove_fields[] = {
@@ -2340,6 +2347,10 @@ static const struct field op_user_remove_fields[] = {
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_user_remove, user), .low = 1, .high = LIMIT_USER,
      .meaning = "name of the user; the same characters as in a queue name"},
+    {.number = FIELD_ON_DEPENDENTS, .kind = KIND_U32,
+     .offset = offsetof(struct op_user_remove, on_dependents), .low = 1, .high = 2,
+     .words = "keep|remove", .enumeration = &on_dependents_names,
+     .meaning = "what becomes of the user's dependents: 1 keep them, 2 remove them"},
 };
 
 static uint64_t op_user_remove_present(const void *base)
@@ -2347,7 +2358,8 @@ static uint64_t op_user_remove_present(const void *base)
     const struct op_user_remove *r = base;
 
     return 0x0U |
-           (uint64_t)(r->user.data != NULL) << 0;
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->on_dependents != 0) << 1;
 }
 
 static const struct field op_user_list_fields[] = {
@@ -2457,6 +2469,10 @@ static const struct field op_grant_set_fields[] = {
      .offset = offsetof(struct op_grant_set, rights), .high = 127,
      .words = "send|receive|manage|cluster|schedule|backup|view",
      .meaning = "sum of the permissions; 0 removes the grant"},
+    {.number = FIELD_ON_DEPENDENTS, .kind = KIND_U32,
+     .offset = offsetof(struct op_grant_set, on_dependents), .low = 1, .high = 2,
+     .words = "keep|remove", .enumeration = &on_dependents_names,
+     .meaning = "what becomes of the dependents of a permission that is taken away: 1 keep them, 2 remove them"},
 };
 
 static uint64_t op_grant_set_present(const void *base)
@@ -2465,7 +2481,8 @@ static uint64_t op_grant_set_present(const void *base)
 
     return 0x4U |
            (uint64_t)(r->user.data != NULL) << 0 |
-           (uint64_t)(r->scope.data != NULL) << 1;
+           (uint64_t)(r->scope.data != NULL) << 1 |
+           (uint64_t)(r->on_dependents != 0) << 3;
 }
 
 static const struct field op_grant_list_fields[] = {
@@ -2517,10 +2534,15 @@ static const struct field op_grant_dependents_fields[] = {
      .offset = offsetof(struct op_grant_dependents, user), .low = 1,
      .high = LIMIT_USER,
      .meaning = "name of the user; the same characters as in a queue name"},
-    {.number = FIELD_SCOPE, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+    {.number = FIELD_SCOPE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_grant_dependents, scope), .low = 1,
      .high = LIMIT_SCOPE,
-     .meaning = "the scope of the grant that was revoked or reduced"},
+     .meaning = "the scope of the grant that is revoked or reduced"},
+    {.number = FIELD_RIGHTS, .kind = KIND_U32, .flags = FIELD_SUM,
+     .offset = offsetof(struct op_grant_dependents, rights),
+     .offset_more = offsetof(struct op_grant_dependents, has_rights), .high = 127,
+     .words = "send|receive|manage|cluster|schedule|backup|view",
+     .meaning = "answer as if the grant on `scope` had these permissions; absent = as it is"},
 };
 
 static uint64_t op_grant_dependents_present(const void *base)
@@ -2529,7 +2551,8 @@ static uint64_t op_grant_dependents_present(const void *base)
 
     return 0x0U |
            (uint64_t)(r->user.data != NULL) << 0 |
-           (uint64_t)(r->scope.data != NULL) << 1;
+           (uint64_t)(r->scope.data != NULL) << 1 |
+           (uint64_t)(r->rights != 0 || r->has_rights) << 2;
 }
 
 static const struct field op_topic_recall_fields[] = {
@@ -6463,10 +6486,10 @@ static const struct field op_dependent_fields[] = {
     {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_dependent, kind), .high = UINT32_MAX,
      .enumeration = &dependent_kind_names,
-     .meaning = "1 subscription, 2 dead-letter target, 3 redrive, 4 push target"},
+     .meaning = "1 subscription, 2 dead-letter target, 3 redrive, 4 push target, 5 default user"},
     {.number = FIELD_SOURCE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_dependent, source), .high = LIMIT_FRAME_BYTES,
-     .meaning = "the topic or queue that the messages come from"},
+     .meaning = "the topic or queue that the messages come from; empty for the default user"},
     {.number = FIELD_TARGET, .kind = KIND_TEXT,
      .offset = offsetof(struct op_dependent, target), .high = LIMIT_FRAME_BYTES,
      .meaning = "the queue that they go to, or the start of a push target's URL without its query"},
@@ -7482,7 +7505,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_GRANT_SET] = RECORD(op_grant_set, 0x7U),
     [OP_GRANT_LIST] = RECORD(op_grant_list, 0x5U),
     [OP_USER_LIMIT] = RECORD(op_user_limit, 0x3U),
-    [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents, 0x3U),
+    [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents, 0x1U),
     [OP_TOPIC_RECALL] = RECORD(op_topic_recall, 0x3U),
     [OP_SIGN_IN_SET] = RECORD(op_sign_in_set, 0x3U),
     [OP_PUSH_SET] = RECORD(op_push_set, 0x1U),

@@ -15,6 +15,9 @@
 #define SIGN_IN_SECRET_BYTES  (SIGN_IN_USER_AT + LIMIT_USER + 1)
 #define SIGN_IN_ROOT          "@root" /* the user of the root token */
 
+/* The name of the token with which gateways act for a person whom a proxy has signed in. */
+#define PROXY_LOGIN_TOKEN "proxy-login"
+
 /* The user that a secret names; absent if the text has another form. */
 static inline struct slice sign_in_secret_user(struct slice secret)
 {

@@ -47,6 +47,7 @@
     X(HF_E_ALREADY_DECIDED, -39, "AlreadyDecided", CLIENT, "the prepared message was decided the other way") \
     X(HF_E_FORCE_REQUIRED, -40, "ForceRequired", CLIENT, "the change would delete stored data") \
     X(HF_E_NO_SUBSCRIBER, -43, "NoSubscriber", CLIENT, "the topic has no subscription and no history") \
+    X(HF_E_HAS_DEPENDENTS, -46, "HasDependents", CLIENT, "the user would keep a way to the data") \
     X(HF_E_BUNDLE_ENDED, -48, "BundleEnded", CLIENT, "the bundle has finished, or was cancelled or abandoned")
 
 #endif

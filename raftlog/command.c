@@ -66,6 +66,17 @@ static bool may_create(const struct op_queue_create *op)
     return !op->existed;
 }
 
+/* A full disk must not keep an operator from ending somebody's access. */
+static bool is_no_lockout(const struct op_user_set *op)
+{
+    return !op->disabled || op->salt.data != NULL;
+}
+
+static bool is_no_revoke(const struct op_grant_set *op)
+{
+    return op->rights != 0;
+}
+
 bool command_needs_room(const struct op_request *request)
 {
     switch (request->op) {

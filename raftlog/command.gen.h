@@ -37,11 +37,11 @@
     X(SESSION_CLOSE, session_close, 34, false) \
     X(RECEIVE_CANCEL, receive_cancel, LIMIT_BATCH, false) \
     X(QUEUE_PURGE_GROUP, queue_purge_group, LIMIT_FIRE, false) \
-    X(USER_SET, user_set, 8, true) \
+    X(USER_SET, user_set, 8, is_no_lockout(&request->user_set)) \
     X(USER_REMOVE, user_remove, 128, false) \
     X(TOKEN_CREATE, token_create, 64, true) \
     X(TOKEN_REVOKE, token_revoke, 64, false) \
-    X(GRANT_SET, grant_set, 1, true) \
+    X(GRANT_SET, grant_set, 1, is_no_revoke(&request->grant_set)) \
     X(USER_LIMIT, user_limit, 1, false) \
     X(SIGN_IN_SET, sign_in_set, 1, false) \
     X(PUSH_SET, push_set, 1, true) \

@@ -177,6 +177,7 @@
  *      a TOPIC_SUBSCRIBE rejects a `where` that compares with a bare word (rules/filter.h)
  *      a TOPIC_SUBSCRIBE with a filter in another syntax needs `force` (rules/filter_doubt.h)
  *      a topic without a subscriber or a history rejects publishes, and keeps its due timers
+ *      a leader ends a user's access only with a choice about its dependents; that choice is not logged
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -8,15 +8,17 @@
 
 #include "proto/access_key.h"
 #include "proto/arena.h"
+#include "proto/sign_in_secret.h"
 
-#define PROXY_KEY_NAME   "proxy-login" /* of the token */
+#define PROXY_KEY_NAME   PROXY_LOGIN_TOKEN
 #define PROXY_KEY_PREFIX "proxy."      /* of its secret */
 #define PROXY_KEY_BYTES  (sizeof PROXY_KEY_PREFIX - 1 + ACCESS_KEY_SECRET_BYTES)
 
 void proxy_key_derive(const char *key_secret, const char *user,
                       char out[PROXY_KEY_BYTES]);
 
-/* The name of a person's own user. False: no user can belong to that person. */
+/* The name of a person's own user, in the person's spelling. A user whose name differs only in
+ * ASCII case is that person's too. False: no user can belong to that person. */
 bool proxy_key_own_user(struct slice person, char user[LIMIT_USER + 1]);
 
 /* A request's `origin` has the client's address, and then the person after a space. */

@@ -36,6 +36,10 @@ static bool send_request(struct definitions *d, const struct change *c, json_t *
     for (;;) {
         json_t *reply = definitions_keep(d, remote_call(d, op, json_incref(fields)));
 
+        if (reply == NULL && d->error.status == HF_E_HAS_DEPENDENTS) {
+            user_report_dependents(d, &c->object, op, fields);
+            return op == OP_USER_SET; /* The user is disabled all the same. */
+        }
         if (json_integer_value(json_object_get(reply, "skipped")) > 0) {
             definitions_warn(d,
                              "%s %s: it was not applied to some queues, whose "

@@ -107,6 +107,7 @@ struct definitions {
     const char *prefix; /* of the names that it covers; may be "" */
     bool prune;
     bool force;
+    enum on_dependents on_dependents; /* of users that lose access; 0 = no choice */
     bool keep_existing; /* only create: leave existing objects and what they hold */
     bool with_users;    /* an export includes the users */
     json_t *entries[KINDS];
@@ -155,7 +156,8 @@ void definitions_done(struct definitions *d);
 char *definitions_export(struct definitions *d, size_t flags);
 /* Read and check a file, compare it with the cluster, and fill d->changes. */
 bool definitions_prepare(struct definitions *d, FILE *in);
-/* Send the requests of a change. It may add warnings. */
+/* Send the requests of a change. It may add warnings. A user's dependents become problems, even if
+ * the change is made: the file has then failed, but the remaining changes should be made too. */
 bool change_make(struct definitions *d, const struct change *c);
 
 /* ---- objects and messages (definitions.c) ---- */
@@ -222,6 +224,13 @@ void change_check_loss(struct definitions *d, const struct change *c, enum op_co
 /* Report a problem unless the caller has this permission on the name. */
 void object_needs(struct definitions *d, const struct object *o, uint32_t right,
                   const char *name);
+
+/* ---- users (kind_user.c) ---- */
+
+/* Report each dependent as a problem, after the nodes have rejected this request for them. It
+ * borrows the fields. */
+void user_report_dependents(struct definitions *d, const struct object *o, enum op_code op,
+                            json_t *fields);
 
 /* ---- calls (remote.c); after a failure d->error says why ---- */
 

@@ -1,6 +1,8 @@
 /* kind_user.c: users and their grants in a file of definitions. Passwords and tokens
  * are never in it, and applying it leaves them as they are. */
 #include "broker/definitions/definitions.h"
+
+#include "broker/base/dependent.h"
 #include "proto/limits.h"
 
 #include <string.h>
@@ -74,7 +76,89 @@ static void reject_lockout(struct definitions *d, const struct change *c)
         d->user);
 }
 
+/* ---- dependents ---- */
+
+/* The reply is in the arena. False: d->error says why. */
+static bool list_dependents(struct definitions *d, const struct op_request *change,
+                            struct op_reply *reply)
+{
+    const struct op_grant_dependents query = dependent_query(change);
+    json_t *fields = json_pack("{s:s%}", "user", query.user.data, (size_t)query.user.len);
+
+    if (query.has_rights) {
+        json_object_set_new(fields, "scope",
+                            json_stringn((const char *)query.scope.data, query.scope.len));
+        json_object_set_new(fields, "rights", json_integer(query.rights));
+    }
+    if (!remote_ask(d, OP_GRANT_DEPENDENTS, fields, &d->arena, reply)) {
+        return false;
+    }
+    dependent_narrow(change, &reply->grant_dependents);
+    return true;
+}
+
+void user_report_dependents(struct definitions *d, const struct object *o, enum op_code op,
+                            json_t *fields)
+{
+    const struct hf_error rejection = d->error;
+    char text[DEPENDENT_TEXT_BYTES];
+    struct op_request change;
+    struct op_reply reply;
+
+    object_problem(d, o, NULL, "%s", rejection.sentence);
+    if (object_check(d, o, op, json_incref(fields), &change) &&
+        list_dependents(d, &change, &reply)) {
+        for (uint32_t i = 0; i < reply.grant_dependents.count; i++) {
+            object_problem(d, o, NULL, "still active: %s",
+                           dependent_describe(&reply.grant_dependents.dependents[i], text));
+        }
+    }
+    d->error = rejection;
+}
+
+/* Add a request that may end a user's access; takes the fields. */
+static void add_with_choice(struct definitions *d, struct change *c, enum op_code op,
+                            json_t *fields)
+{
+    if (d->on_dependents != 0) {
+        json_object_set_new(fields, "on_dependents", json_integer(d->on_dependents));
+    }
+    change_add(d, c, op, fields);
+}
+
+/* A disable that has failed for its push targets has still disabled the user. So these count as a
+ * difference, or the next run would succeed without a choice. */
+static void note_push_targets(struct definitions *d, const struct object *o, json_t *have)
+{
+    const struct op_request disable = {.op = OP_USER_SET, .user_set.user = slice_text(o->id)};
+    struct op_reply reply;
+
+    if (d->level < LEVEL_DEPENDENTS || d->keep_existing ||
+        d->on_dependents == ON_DEPENDENTS_KEEP) {
+        return;
+    }
+    if (!list_dependents(d, &disable, &reply)) {
+        object_problem(d, o, NULL, "%s", d->error.sentence);
+    } else if (reply.grant_dependents.count > 0) {
+        json_object_set_new(have, "push_targets", json_integer(reply.grant_dependents.count));
+    }
+}
+
 /* ---- users ---- */
+
+/* A file that does not mention `disabled` must not let a user in again. */
+static json_t *wanted_user(struct definitions *d, const struct object *o)
+{
+    json_t *have = json_object_get(d->have[KIND_USER], o->id);
+    json_t *want = definitions_keep(d, canonical_user(o->entry));
+
+    if (is_disabled(have) && is_disabled(o->entry)) {
+        note_push_targets(d, o, have);
+    } else if (is_disabled(have) && !json_is_false(json_object_get(o->entry, "disabled"))) {
+        json_object_set_new(want, "disabled", json_true());
+    }
+    return want;
+}
 
 static json_t *read_user(struct definitions *d, const struct object *o)
 {
@@ -99,7 +183,7 @@ static json_t *read_user(struct definitions *d, const struct object *o)
         return object_problem(d, o, "grants", "a user can have at most %u grants",
                               LIMIT_GRANTS_PER_USER);
     }
-    return definitions_keep(d, canonical_user(o->entry));
+    return wanted_user(d, o);
 }
 
 static void plan_user(struct definitions *d, struct change *c)
@@ -111,12 +195,13 @@ static void plan_user(struct definitions *d, struct change *c)
     }
     if (c->after == NULL) {
         c->step = STEP_USER_DELETE;
-        change_add(d, c, OP_USER_REMOVE, json_pack("{s:s}", "user", name));
+        add_with_choice(d, c, OP_USER_REMOVE, json_pack("{s:s}", "user", name));
         return;
     }
     c->step = STEP_USER;
-    if (c->before == NULL || is_disabled(c->before) != is_disabled(c->after)) {
-        change_add(
+    if (c->before == NULL || is_disabled(c->before) != is_disabled(c->after) ||
+        json_object_get(c->before, "push_targets") != NULL) {
+        add_with_choice(
             d, c, OP_USER_SET,
             json_pack("{s:s, s:b}", "user", name, "disabled", is_disabled(c->after)));
     }
@@ -181,14 +266,29 @@ static json_t *read_grant(struct definitions *d, const struct object *o)
                                                request.grant_set.rights));
 }
 
-static bool has_cluster(const json_t *grant)
+static bool has_right(const json_t *grant, const char *name)
 {
     json_t *right;
     size_t i;
 
     json_array_foreach(json_object_get(grant, "rights"), i, right)
     {
-        if (slice_equal(slice_text(json_string_value(right)), slice_text("cluster"))) {
+        if (slice_equal(slice_text(json_string_value(right)), slice_text(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only such a grant passes on the choice, which would otherwise remove the routes of any other. */
+static bool loses_a_right(const struct change *c)
+{
+    json_t *right;
+    size_t i;
+
+    json_array_foreach(json_object_get(c->before, "rights"), i, right)
+    {
+        if (!has_right(c->after, json_string_value(right))) {
             return true;
         }
     }
@@ -199,16 +299,24 @@ static void plan_grant(struct definitions *d, struct change *c)
 {
     const char *user = c->object.parent;
 
-    if (is_caller(d, user) && has_cluster(c->before) && !has_cluster(c->after)) {
+    if (is_caller(d, user) && has_right(c->before, "cluster") &&
+        !has_right(c->after, "cluster")) {
         reject_lockout(d, c);
     }
+    /* Removing the user takes all its grants at once, and asks about the dependents of that. */
+    if (!definitions_will_have(d, KIND_USER, user)) {
+        c->step = STEP_USER_DELETE;
+        c->rank = 1;
+        return;
+    }
     c->step = STEP_GRANT;
-    c->rank = c->after == NULL; /* a grant that replaces another leaves no gap */
-    change_add(d, c, OP_GRANT_SET,
-               c->after != NULL
-                   ? grant_fields(user, c->after)
-                   : json_pack("{s:s, s:s, s:i}", "user", user, "scope",
-                               definitions_text(c->before, "scope"), "rights", 0));
+    /* New grants come first, so that one that replaces another leaves no gap. */
+    c->rank = c->before == NULL ? 0 : c->after != NULL ? 1 : 2;
+    (loses_a_right(c) ? add_with_choice : change_add)(
+        d, c, OP_GRANT_SET,
+        c->after != NULL ? grant_fields(user, c->after)
+                         : json_pack("{s:s, s:s, s:i}", "user", user, "scope",
+                                     definitions_text(c->before, "scope"), "rights", 0));
 }
 
 const struct kind kind_grant = {

@@ -333,6 +333,13 @@ static bool read_proxy_login(struct gateway_options *o)
                   "name a user of the cluster");
         return false;
     }
+    /* The nodes rely on this when a person's user is removed. */
+    if (user != NULL && strchr(user, ':') != NULL) {
+        log_fatal("option proxy-login-default-user",
+                  "a name with a colon belongs to the person who has that address",
+                  "name a user such as staff");
+        return false;
+    }
     return true;
 }
 

@@ -702,11 +702,15 @@ static const struct tool_flag user_password_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+#define DEPENDENTS_FLAGS                                                               \
+    {"remove-dependents", NULL, false,                                                 \
+     "remove the subscriptions, dead-letter targets, redrives and push targets "       \
+     "through which the user would keep access"},                                      \
+    {"keep-dependents", NULL, false,                                                   \
+     "leave them active. Without either flag, the command lists them and fails"}
+
 static const struct tool_flag grant_flags[] = {
-    {"remove-dependents", NULL, false,
-     "remove the subscriptions, dead-letter targets and redrives that the user is no "
-     "longer permitted to set up between SCOPE and their other queues and topics, and "
-     "the push targets that they set in SCOPE (default: only list them)"},
+    DEPENDENTS_FLAGS,
     {NULL, NULL, false, NULL},
 };
 
@@ -771,6 +775,7 @@ static const struct tool_flag apply_flags[] = {
     {"prune", NULL, false, "delete objects that are missing from the sections in the "
                            "file"},
     {"force", NULL, false, "allow changes that delete stored data"},
+    DEPENDENTS_FLAGS,
     {NULL, NULL, false, NULL},
 };
 
@@ -1241,12 +1246,14 @@ const struct tool_command tool_commands[] = {
     {"user password", "USER", 1, 1, "change a user's password",
      "All users can change their own password.", user_password_flags, tool_user_password},
     {"user disable", "USER", 1, 1, "block a user and close their connections",
-     NULL, NULL, tool_user_disable},
+     "The user is always blocked at once. If it has set push targets, the command "
+     "succeeds only when you say what becomes of them.",
+     grant_flags, tool_user_disable},
     {"user enable", "USER", 1, 1, "allow a disabled user to log in again", NULL, NULL, tool_user_enable},
     {"user limit", "USER", 1, 1, "limit a user's connections",
      "Logins above the limit are rejected. Open connections are not closed.", user_limit_flags,
      tool_user_limit},
-    {"user delete", "USER", 1, 1, "delete a user and their tokens", NULL, NULL,
+    {"user delete", "USER", 1, 1, "delete a user and their tokens", NULL, grant_flags,
      tool_user_delete},
     {"user list", "", 0, 0, "list users", NULL, look_flags, tool_user_list},
     {"user show", "USER", 1, 1, "show a user's permissions and tokens", NULL, look_flags,
@@ -1277,7 +1284,7 @@ const struct tool_command tool_commands[] = {
     {"user proxy-login", "USER", 1, 1, "let a user sign in to the console through a proxy",
      "Gateways with --proxy-login-header can then act as this user. The cluster stores "
      "a token named proxy-login, which is derived from the gateways' key secret and is "
-     "never shown. To undo this, revoke that token.",
+     "never shown. To lock the person out, use 'user disable'.",
      key_create_flags, tool_user_proxy_login},
     {"user revoke-token", "USER NAME", 2, 2, "revoke a token or access key", NULL, NULL,
      tool_token_revoke},

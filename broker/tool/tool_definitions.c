@@ -3,6 +3,7 @@
 #include "broker/definitions/definitions.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_lockout.h"
 #include "proto/client/client.h"
 
 #include <errno.h>
@@ -134,7 +135,7 @@ static void print_change(struct definitions *d, const struct change *c)
 
     format_print(stdout, "%c %s %s%s\n", "+~-"[action_of(c)], c -> object.kind->name,
                  c->object.id,
-                 json_array_size(c->requests) == 0 ? " (by a policy)" : "");
+                 json_array_size(c->requests) == 0 && c->after != NULL ? " (by a policy)" : "");
     json_object_foreach(fields, name, field)
     {
         format_print(stdout, "    %s: ", name);
@@ -206,7 +207,7 @@ static const char *place_of(struct definitions *d, json_int_t line)
     return line > 0 ? arena_print(&d->arena, "%s:%u", file, (unsigned)line) : file;
 }
 
-static int print_problems(struct definitions *d)
+static void list_problems(struct definitions *d)
 {
     json_t *problem;
     size_t i;
@@ -217,6 +218,11 @@ static int print_problems(struct definitions *d)
                      place_of(d, json_integer_value(json_array_get(problem, 0))),
                      json_string_value(json_array_get(problem, 1)));
     }
+}
+
+static int print_problems(struct definitions *d)
+{
+    list_problems(d);
     return tool_failed(d->ctx, "the file cannot be applied", "nothing was changed");
 }
 
@@ -248,6 +254,16 @@ static int report_failure(struct definitions *d, size_t done)
     return rc;
 }
 
+static int report_dependents(struct definitions *d, size_t done)
+{
+    (void)fflush(stdout); /* keeps the order on a terminal */
+    list_problems(d);
+    return tool_failed(d->ctx,
+                       arena_print(&d->arena, "made %zu of %zu changes, but a user keeps access",
+                                   done, d->change_count),
+                       "apply the file again with --remove-dependents or --keep-dependents");
+}
+
 static int carry_out(struct tool *t, struct definitions *d)
 {
     bool check = tool_flag(t, "check") != NULL;
@@ -268,8 +284,12 @@ static int carry_out(struct tool *t, struct definitions *d)
     } else if (done == d->change_count) {
         print_summary(d, done, dry_run);
     }
-    if (done < d->change_count) {
+    if (done < d->change_count && d->error.status != HF_E_HAS_DEPENDENTS) {
+        list_problems(d);
         return report_failure(d, done);
+    }
+    if (json_array_size(d->problems) > 0) {
+        return report_dependents(d, done);
     }
     return check && done > 0 ? TOOL_REFUSED : TOOL_DONE;
 }
@@ -277,13 +297,15 @@ static int carry_out(struct tool *t, struct definitions *d)
 int tool_apply(struct tool *t)
 {
     struct definitions d;
+    unsigned on_dependents;
     FILE *in;
     int rc;
 
-    if (tool_client(t) == NULL) {
+    if (!tool_flag_on_dependents(t, &on_dependents) || tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
     begin(&d, t);
+    d.on_dependents = on_dependents;
     d.prune = tool_flag(t, "prune") != NULL;
     d.force = tool_flag(t, "force") != NULL;
     in = strcmp(t->words[0], "-") == 0 ? stdin : fopen(t->words[0], "rb");

@@ -3,7 +3,7 @@
 #include "broker/base/proxy_key.h"
 #include "broker/base/text_input.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/tool/tool_dependents.h"
+#include "broker/tool/tool_lockout.h"
 #include "broker/tool/tool_login.h"
 #include "proto/access_key.h"
 #include "proto/client/token.h"
@@ -226,11 +226,17 @@ static int set_disabled(struct tool *t, bool disable)
     if (!found) {
         return no_such_user(t);
     }
-    if (hf_user_set(client, t->words[0], NULL, disable, NULL, &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
+    if (disable) {
+        rc = tool_lockout_disable(t, "disabled, and its connections are closed");
+    } else if (hf_user_set(client, t->words[0], NULL, 0, NULL, &error) == HF_OK) {
+        rc = done(t, "enabled");
+    } else {
+        rc = tool_refused(t, t->words[0], &error);
     }
-    warn_if_not_enforced(t);
-    return done(t, disable ? "disabled, and its connections are closed" : "enabled");
+    if (rc == TOOL_DONE) {
+        warn_if_not_enforced(t);
+    }
+    return rc;
 }
 
 int tool_user_disable(struct tool *t)
@@ -265,16 +271,7 @@ int tool_user_limit(struct tool *t)
 
 int tool_user_delete(struct tool *t)
 {
-    struct hf_client *client = tool_client(t);
-    struct hf_error error;
-
-    if (client == NULL) {
-        return TOOL_USAGE;
-    }
-    if (hf_user_remove(client, t->words[0], &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
-    }
-    return done(t, "deleted, with its tokens and permissions");
+    return tool_lockout_delete(t, "deleted, with its tokens and permissions");
 }
 
 int tool_user_list(struct tool *t)
@@ -440,43 +437,14 @@ static unsigned right_of(const char *word)
     return 0;
 }
 
-/* Does the new grant take a permission away? If that cannot be told, it may. */
-static bool reduces(const struct tool *t, struct hf_client *client, unsigned sum)
-{
-    const struct slice scope = slice_text(t->words[1]);
-    struct hf_grants *grants;
-    unsigned before = 0;
-
-    if (sum == 0 || hf_grant_list(client, t->words[0], NULL, LIMIT_GRANTS_PER_USER, &grants,
-                                  NULL) != HF_OK) {
-        return true;
-    }
-    for (size_t i = 0; i < grants->count; i++) {
-        const struct hf_grant *g = &grants->items[i];
-
-        if (slice_equal(slice_of(g->scope.data, g->scope.len), scope)) {
-            before = g->rights;
-        }
-    }
-    hf_grants_free(grants);
-    return (sum & HF_RIGHT_MANAGE) == 0 && (before & ~sum) != 0;
-}
-
 static int set_grant(struct tool *t, unsigned sum, const char *what)
 {
-    struct hf_client *client = tool_client(t);
-    struct hf_error error;
-    bool looks;
+    const int rc = tool_lockout_grant(t, sum, what);
 
-    if (client == NULL) {
-        return TOOL_USAGE;
+    if (rc == TOOL_DONE) {
+        warn_if_not_enforced(t);
     }
-    looks = tool_flag(t, "remove-dependents") != NULL || reduces(t, client, sum);
-    if (hf_grant_set(client, t->words[0], t->words[1], sum, &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
-    }
-    warn_if_not_enforced(t);
-    return looks ? tool_dependents(t, what) : done(t, what);
+    return rc;
 }
 
 int tool_user_grant(struct tool *t)

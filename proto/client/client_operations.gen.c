@@ -436,7 +436,8 @@ int hf_recur_remove(struct hf_client *client, const char *queue, const char *key
     return rc;
 }
 
-int hf_user_remove(struct hf_client *client, const char *user, struct hf_error *error)
+int hf_user_remove_with(struct hf_client *client, const char *user,
+                        unsigned on_dependents, struct hf_error *error)
 {
     struct client_call *call;
     struct op_reply reply;
@@ -451,6 +452,7 @@ int hf_user_remove(struct hf_client *client, const char *user, struct hf_error *
         return client_out_of_memory(error);
     }
     call->request.user_remove.user = slice_text(user);
+    call->request.user_remove.on_dependents = (enum on_dependents)on_dependents;
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }

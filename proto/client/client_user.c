@@ -129,6 +129,26 @@ int hf_user_set(struct hf_client *c, const char *user, const char *password,
     return rc;
 }
 
+int hf_user_disable(struct hf_client *c, const char *user, unsigned on_dependents,
+                    struct hf_error *error)
+{
+    struct client_call *call;
+    int rc = client_call_about(OP_USER_SET, user, &call, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call->request.user_set.user = slice_text(user);
+    call->request.user_set.disabled = true;
+    call->request.user_set.on_dependents = on_dependents;
+    return run(c, call, NULL, error);
+}
+
+int hf_user_remove(struct hf_client *c, const char *user, struct hf_error *error)
+{
+    return hf_user_remove_with(c, user, 0, error);
+}
+
 unsigned hf_user_limit_of(const struct hf_users *users, size_t which)
 {
     const struct client_answer *kept = (const struct client_answer *)users;
@@ -249,6 +269,12 @@ void hf_tokens_free(struct hf_tokens *tokens)
 int hf_grant_set(struct hf_client *c, const char *user, const char *scope,
                  unsigned rights, struct hf_error *error)
 {
+    return hf_grant_set_with(c, user, scope, rights, 0, error);
+}
+
+int hf_grant_set_with(struct hf_client *c, const char *user, const char *scope,
+                      unsigned rights, unsigned on_dependents, struct hf_error *error)
+{
     struct client_call *call;
     int rc = client_call_about(OP_GRANT_SET, user, &call, error);
 
@@ -258,6 +284,7 @@ int hf_grant_set(struct hf_client *c, const char *user, const char *scope,
     call->request.grant_set.user = slice_text(user);
     call->request.grant_set.scope = slice_text(scope);
     call->request.grant_set.rights = rights;
+    call->request.grant_set.on_dependents = on_dependents;
     return run(c, call, NULL, error);
 }
 

@@ -127,5 +127,8 @@ var ErrForceRequired error = &Error{Status: wire.StatusForceRequired, ErrorDetai
 // ErrNoSubscriber matches the status NoSubscriber: the topic has no subscription and no history.
 var ErrNoSubscriber error = &Error{Status: wire.StatusNoSubscriber, ErrorDetail: detail("the topic has no subscription and no history")}
 
+// ErrHasDependents matches the status HasDependents: the user would keep a way to the data.
+var ErrHasDependents error = &Error{Status: wire.StatusHasDependents, ErrorDetail: detail("the user would keep a way to the data")}
+
 // ErrBundleEnded matches the status BundleEnded: the bundle has finished, or was cancelled or abandoned.
 var ErrBundleEnded error = &Error{Status: wire.StatusBundleEnded, ErrorDetail: detail("the bundle has finished, or was cancelled or abandoned")}

@@ -399,7 +399,8 @@ func (o Ops) UserSet(ctx context.Context, request wire.UserSetRequest) (*wire.Ex
 }
 
 // UserRemove: Remove a user, with all tokens and grants. The user's connections are closed. Fails with NotFound
-// if there is no such user.
+// if there is no such user. If GRANT_DEPENDENTS lists anything for the user, it fails with HasDependents and
+// changes nothing, unless it has on_dependents.
 func (o Ops) UserRemove(ctx context.Context, request wire.UserRemoveRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
@@ -428,7 +429,8 @@ func (o Ops) TokenList(ctx context.Context, request wire.TokenListRequest) (*wir
 
 // GrantSet: Set a user's permissions on queues and topics. A grant applies to one name or to all names with a
 // prefix, takes effect at once, and replaces the grant with the same scope. A request that no grant allows fails
-// with AccessDenied.
+// with AccessDenied. If it takes a permission away and GRANT_DEPENDENTS lists anything for that change, it fails
+// with HasDependents and changes nothing, unless it has on_dependents.
 func (o Ops) GrantSet(ctx context.Context, request wire.GrantSetRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
@@ -444,10 +446,10 @@ func (o Ops) UserLimit(ctx context.Context, request wire.UserLimitRequest) error
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
-// GrantDependents: List what a user could have set up with a grant that it has lost. These are the
-// subscriptions, dead-letter targets and unfinished redrives with one end in scope, where the user lacks the
-// permission to set them up, and the other end among the user's own names. The cluster does not record who set
-// them up. The list also has the push targets in scope whose URL this user set, if the user lacks manage there.
+// GrantDependents: List the ways in which a user keeps access without a permission. With scope, these are the
+// subscriptions, dead-letter targets and unfinished redrives that move messages between the scope and the user's
+// other names, where its permissions would not allow that. The cluster does not record who set them up. The list
+// also has the push targets in scope whose URL this user set, if the user lacks manage there.
 func (o Ops) GrantDependents(ctx context.Context, request wire.GrantDependentsRequest) (*wire.GrantDependentsReply, error) {
 	return ask[wire.GrantDependentsReply](ctx, o.client, &request)
 }

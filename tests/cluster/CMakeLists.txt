@@ -155,6 +155,7 @@ add_cluster_test(console_sessions ${CMAKE_SOURCE_DIR}/tests/doors/console/sessio
 add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in.sh quick)
 add_cluster_test(console_proxy_login "${CMAKE_SOURCE_DIR}/tests/doors/console/proxy_login.py;Headers;Options")
 add_cluster_test(console_oauth2_proxy "${CMAKE_SOURCE_DIR}/tests/doors/console/company_login.sh" slow)
+add_cluster_test(lockout ${CMAKE_SOURCE_DIR}/tests/doors/console/lockout.sh slow)
 add_cluster_test(http_forgery ${CMAKE_SOURCE_DIR}/tests/doors/api/forgery.py)
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh)
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh)

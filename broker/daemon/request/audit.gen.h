@@ -105,11 +105,14 @@
     {OP_QUEUE_PURGE_GROUP, 30, "continued", ""}, \
     {OP_USER_SET, 178, "disabled", "enabled"}, \
     {OP_USER_SET, 176, "password", ""}, \
+    {OP_USER_SET, 800, "on_dependents={}", ""}, \
+    {OP_USER_REMOVE, 800, "on_dependents={}", ""}, \
     {OP_TOKEN_CREATE, 70, "{}", ""}, \
     {OP_TOKEN_CREATE, 61, "expires_at={}", ""}, \
     {OP_TOKEN_REVOKE, 70, "{}", ""}, \
     {OP_GRANT_SET, 182, "{}:", ""}, \
     {OP_GRANT_SET, 183, "{}", "none"}, \
+    {OP_GRANT_SET, 800, "on_dependents={}", ""}, \
     {OP_USER_LIMIT, 31, "limit={}", "limit=0"}, \
     {OP_TOPIC_RECALL, 41, "key={}", ""}, \
     {OP_SIGN_IN_SET, 181, "hash", ""}, \

@@ -330,6 +330,7 @@ bool auth_holds(struct auth *a, struct machine *m, int64_t now_ms)
     struct machine_token token;
     struct machine_user user;
     struct machine_sign_in sign_in;
+    bool holds;
 
     CHECK(a->known);
     if (a->by_sign_in &&
@@ -343,13 +344,17 @@ bool auth_holds(struct auth *a, struct machine *m, int64_t now_ms)
         return true;
     }
     forget_rights(a);
-    a->checked = changed;
     if (a->by_token) {
-        return machine_find_token(m, a->token_hash, &token) && !token.disabled &&
-               token.number == a->proof && token.user_number == a->user_number;
+        holds = machine_find_token(m, a->token_hash, &token) && !token.disabled &&
+                token.number == a->proof && token.user_number == a->user_number;
+    } else {
+        holds = machine_find_user(m, slice_text(a->user), &user) && !user.disabled &&
+                user.number == a->user_number && user.password == a->proof;
     }
-    return machine_find_user(m, slice_text(a->user), &user) && !user.disabled &&
-           user.number == a->user_number && user.password == a->proof;
+    if (holds) { /* Otherwise the next call would take the login for valid. */
+        a->checked = changed;
+    }
+    return holds;
 }
 
 static struct auth_rights *cached(struct auth *a, struct slice name, bool beginning)

@@ -13,13 +13,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static void on_gone(void *ctx, struct waiter *w, int status);
+
 static void on_offer(void *ctx, struct waiter *w, uint32_t max)
 {
     struct machine *m = raftlog_machine(((struct dispatch *)ctx)->log);
     const struct activity_scope scope =
         activity_begin_offer(m, WAITING_OF(w)->request.op, w->wants[0].queue);
 
-    if (WAITING_OF(w)->request.op == OP_SUBSCRIBE) {
+    if (!gate_may_deliver(ctx, &WAITING_OF(w)->request)) {
+        /* The client asks again, and then learns which login or permission it has lost. */
+        leader_unclaimed(((struct dispatch *)ctx)->leader, w);
+        on_gone(ctx, w, HF_E_UNAVAILABLE);
+    } else if (WAITING_OF(w)->request.op == OP_SUBSCRIBE) {
         subscription_on_offer(ctx, w, max);
     } else {
         receive_on_offer(ctx, w, max);
@@ -92,6 +98,7 @@ void dispatch_close(struct dispatch *d)
     if (d == NULL) {
         return;
     }
+    lockout_forget(d);
     read_forget(d);
     handover_forget(d);
     inspect_close(&d->inspect);

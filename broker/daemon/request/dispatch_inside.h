@@ -95,6 +95,7 @@ struct dispatch {
     uint32_t cold_read_count;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
+    struct lockout *lockouts; /* requests that end a user's access; lockout.c */
     struct attempts attempts;
     struct lease_watches watches;
     struct turn_waiter watches_turn;
@@ -233,6 +234,25 @@ void handover_go_on(struct dispatch *d);
 /* No session is open any more. */
 void handover_forget(struct dispatch *d);
 
+/* ---- lockout.c ---- */
+
+static inline bool lockout_has_choice(enum op_code op)
+{
+    return op == OP_USER_SET || op == OP_USER_REMOVE || op == OP_GRANT_SET;
+}
+
+/* Remove `on_dependents` from such a request, and return it. It is never logged. */
+enum on_dependents lockout_take_choice(struct op_request *request);
+/* Take over such a request, which has passed the leader's checks. False: it ends no access. */
+bool lockout_begin(struct dispatch *d, struct dispatch_session *s,
+                   const struct op_request *request, struct slice fields,
+                   enum on_dependents choice, uint64_t start_ns);
+/* HF_E_CONFLICT if it is a change of settings by a user whose access is being ended. */
+int lockout_check_caller(const struct dispatch *d, const struct dispatch_session *s,
+                         const struct op_request *request, struct op_error *error);
+/* No session is open any more, and the log is stopped. */
+void lockout_forget(struct dispatch *d);
+
 /* ---- recall.c ---- */
 
 void recall_begin(struct dispatch *d, struct dispatch_session *s,
@@ -310,6 +330,9 @@ struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s,
  * `consumer_session` is given and exists already, so that most receives are logged as they came. */
 struct slice gate_session_owner(const struct dispatch *d, const struct dispatch_session *s,
                                 struct slice consumer_session);
+/* May this waiting receive or subscription still get messages? Its connection is checked only
+ * periodically, which would be too late. */
+bool gate_may_deliver(struct dispatch *d, const struct request *r);
 /* Prepare the audit lines of the request at hand, if it has any; its answer writes them. */
 void gate_audit(struct dispatch *d, const struct dispatch_session *s,
                 const struct op_request *request);

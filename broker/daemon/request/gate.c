@@ -7,7 +7,9 @@
 #include "broker/base/networks.h"
 #include "broker/base/proxy_key.h"
 #include "proto/host_port.h"
+#include "raftlog/machine/access/namesake.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* ---- audit ---- */
@@ -322,25 +324,49 @@ static void answer_readiness(struct dispatch *d, struct dispatch_session *s,
     (void)session_send(d, s, &reply, start_ns);
 }
 
-/* Disabling a user also takes the proxy login's default user from that person. This only ever
- * rejects, so the gateway that names the person need not be trusted. The status is not AuthFailed,
- * because other persons share the connection. */
+/* The users that belong to a person whom a proxy has signed in. */
+struct person {
+    const char *acts_as;
+    bool acts_as_own;
+    bool is_disabled;
+    char user[LIMIT_USER + 1]; /* One of them, and a disabled one if there is any; may be "". */
+};
+
+static void note_own_user(void *ctx, struct slice name, bool disabled)
+{
+    struct person *p = ctx;
+
+    p->acts_as_own = p->acts_as_own || slice_equal(name, slice_text(p->acts_as));
+    if (!p->is_disabled) {
+        p->is_disabled = disabled;
+        (void)snprintf(p->user, sizeof p->user, "%.*s", (int)name.len, (const char *)name.data);
+    }
+}
+
+/* A person who has a user never gets the proxy login's default user, which may have more
+ * permissions. This only ever rejects, so the gateway that names the person need not be trusted. The
+ * status is not AuthFailed, because other persons share the connection. */
 static int check_person(struct dispatch *d, const struct auth *a,
                         const struct op_request *request, struct op_error *error)
 {
     struct slice address;
     const struct slice person = proxy_key_person(request->origin, &address);
     char name[LIMIT_USER + 1];
-    struct machine_user user;
+    struct person p;
 
     if (person.len == 0 || strcmp(a->credential, "token:" PROXY_KEY_NAME) != 0 ||
-        !proxy_key_own_user(person, name) ||
-        !machine_find_user(raftlog_machine(d->log), slice_text(name), &user) || !user.disabled) {
+        !proxy_key_own_user(person, name)) {
+        return HF_OK;
+    }
+    p = (struct person){.acts_as = a->user};
+    namesake_each(raftlog_machine(d->log), slice_text(name), note_own_user, &p);
+    if (p.user[0] == '\0' || (p.acts_as_own && !p.is_disabled)) {
         return HF_OK;
     }
     error->status = HF_E_ACCESS_DENIED;
-    error->message =
-        slice_text(arena_print(&d->arena, "your user %s is disabled: ask an administrator", name));
+    error->message = slice_text(arena_print(
+        &d->arena, "your user %s %s: ask an administrator", p.user,
+        p.is_disabled ? "is disabled" : "may not sign in through the proxy under this name"));
     return HF_E_ACCESS_DENIED;
 }
 
@@ -400,26 +426,44 @@ int gate_pass(struct dispatch *d, struct dispatch_session *s,
     return HF_OK;
 }
 
-/* May it still wait for these messages? */
+/* May it still wait for these messages? Another request may be using the dispatch's arena. */
 static bool may_wait(struct dispatch *d, struct dispatch_session *s,
                      const struct request *r)
 {
     const struct receive *receive = (const struct receive *)(const void *)r;
     struct op_request request;
     struct op_error error = {0};
+    struct arena arena;
+    int rc = HF_OK;
 
-    arena_reset(&d->arena);
+    if (r->op != OP_SUBSCRIBE && !op_polls(r->op)) {
+        return true;
+    }
+    arena_init(&arena, DISPATCH_ARENA_BYTES);
     memset(&request, 0, sizeof request);
     if (r->op == OP_SUBSCRIBE) {
         request.subscribe.queue = subscription_queue(r);
-    } else if (!op_polls(r->op) ||
-               op_decode_fields(slice_of(receive->fields, receive->fields_len),
-                                r->op, &d->arena, &request, &error) != HF_OK) {
-        return true;
+    } else {
+        rc = op_decode_fields(slice_of(receive->fields, receive->fields_len), r->op, &arena,
+                              &request, &error);
     }
     request.op = r->op;
-    return access_check(&s->auth, raftlog_machine(d->log), &request, &d->arena,
-                        &error) == HF_OK;
+    if (rc == HF_OK) {
+        rc = access_check(&s->auth, raftlog_machine(d->log), &request, &arena, &error);
+    }
+    arena_done(&arena);
+    return rc == HF_OK;
+}
+
+bool gate_may_deliver(struct dispatch *d, const struct request *r)
+{
+    struct dispatch_session *s = r->session;
+
+    if (!d->rules.config.required || s == NULL || !s->auth.known) {
+        return true;
+    }
+    return auth_holds(&s->auth, raftlog_machine(d->log), raftlog_now_ms(d->log)) &&
+           (s->rights_seen == s->auth.checked || may_wait(d, s, r));
 }
 
 bool dispatch_requires_login(const struct dispatch *d)
@@ -445,11 +489,11 @@ bool dispatch_session_may_stay(struct dispatch *d, struct dispatch_session *s)
     if (s->rights_seen == s->auth.checked) {
         return true;
     }
-    s->rights_seen = s->auth.checked;
     for (const struct request *r = s->requests; r != NULL; r = r->next) {
         if (!may_wait(d, s, r)) {
             return false;
         }
     }
+    s->rights_seen = s->auth.checked;
     return true;
 }

@@ -283,6 +283,21 @@ bool propose_only_checks(const struct op_request *request)
     }
 }
 
+/* True: the request is answered, or lockout.c has taken it over. Otherwise `fields` can be logged. */
+static bool begins_lockout(struct dispatch *d, struct dispatch_session *s,
+                           const struct op_request *request, struct slice *fields,
+                           uint64_t start_ns)
+{
+    struct op_request logged = *request;
+    const enum on_dependents choice = lockout_take_choice(&logged);
+
+    if (dispatch_encode(d, &logged, fields) != HF_OK) {
+        session_refuse(d, s, request, HF_E_MEMORY_LOW, NULL, start_ns);
+        return true;
+    }
+    return lockout_begin(d, s, &logged, *fields, choice, start_ns);
+}
+
 void propose_request(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, struct slice fields,
                      uint64_t start_ns)
@@ -297,7 +312,10 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         refuse_for_space(d, s, request, start_ns);
         return;
     }
-    rc = machine_check(raftlog_machine(d->log), request, &error);
+    rc = lockout_check_caller(d, s, request, &error);
+    if (rc == HF_OK) {
+        rc = machine_check(raftlog_machine(d->log), request, &error);
+    }
     /* A session may use a queue whose creation it has only just requested, because commands are
      * applied in the order of their arrival. */
     if (rc != HF_OK && !(rc == HF_E_QUEUE_NOT_FOUND && s->creating > 0 &&
@@ -309,6 +327,9 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         const struct op_reply reply = reply_begin(d, request->id, request->op);
 
         (void)session_send(d, s, &reply, start_ns);
+        return;
+    }
+    if (lockout_has_choice(request->op) && begins_lockout(d, s, request, &fields, start_ns)) {
         return;
     }
     records = machine_records(raftlog_machine(d->log), request);

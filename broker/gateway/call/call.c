@@ -365,8 +365,12 @@ static void begin(struct step wanted, const struct op_request *request)
         finish(&wanted, &no_memory, NULL);
         return;
     }
+    /* A receive that waits would go on after its person has been locked out. */
+    if (call->http != NULL && call->http->shares_user && named.op == OP_RECEIVE) {
+        named.receive.wait_ms = 0;
+    }
     step->user = client_user(call->cluster);
-    step->waits = op_wait_ms(request) != 0;
+    step->waits = op_wait_ms(&named) != 0;
     if (step->waits) {
         begin_wait(step);
     }

@@ -556,6 +556,8 @@ const (
 	StatusForceRequired Status = 40
 	// StatusNoSubscriber: the topic has no subscription and no history.
 	StatusNoSubscriber Status = 43
+	// StatusHasDependents: the user would keep a way to the data.
+	StatusHasDependents Status = 46
 	// StatusBundleEnded: the bundle has finished, or was cancelled or abandoned.
 	StatusBundleEnded Status = 48
 )
@@ -646,6 +648,8 @@ func (v Status) String() string {
 		return "ForceRequired"
 	case StatusNoSubscriber:
 		return "NoSubscriber"
+	case StatusHasDependents:
+		return "HasDependents"
 	case StatusBundleEnded:
 		return "BundleEnded"
 	}
@@ -738,6 +742,8 @@ func (v Status) Class() Class {
 	case StatusForceRequired:
 		return ClassClient
 	case StatusNoSubscriber:
+		return ClassClient
+	case StatusHasDependents:
 		return ClassClient
 	case StatusBundleEnded:
 		return ClassClient
@@ -1361,6 +1367,8 @@ const (
 	DependentRedrive DependentKind = 3
 	// DependentPushTarget: push_target.
 	DependentPushTarget DependentKind = 4
+	// DependentDefaultUser: default_user.
+	DependentDefaultUser DependentKind = 5
 )
 
 func (v DependentKind) String() string {
@@ -1373,8 +1381,30 @@ func (v DependentKind) String() string {
 		return "redrive"
 	case DependentPushTarget:
 		return "push_target"
+	case DependentDefaultUser:
+		return "default_user"
 	}
 	return fmt.Sprintf("DependentKind(%d)", uint32(v))
+}
+
+// OnDependents: the values of a field.
+type OnDependents uint32
+
+const (
+	// OnDependentsKeep: keep.
+	OnDependentsKeep OnDependents = 1
+	// OnDependentsRemove: remove.
+	OnDependentsRemove OnDependents = 2
+)
+
+func (v OnDependents) String() string {
+	switch v {
+	case OnDependentsKeep:
+		return "keep"
+	case OnDependentsRemove:
+		return "remove"
+	}
+	return fmt.Sprintf("OnDependents(%d)", uint32(v))
 }
 
 // PushState: the values of a field.

@@ -3778,6 +3778,8 @@ type UserSetRequest struct {
 	ServerKey []byte
 	// Disabled: the user cannot log in, and open connections are closed.
 	Disabled bool
+	// OnDependents: with disabled, what becomes of the user's push targets: 1 keep them, 2 remove them.
+	OnDependents OnDependents
 }
 
 func (r *UserSetRequest) encode(e *encoder) {
@@ -3804,6 +3806,10 @@ func (r *UserSetRequest) encode(e *encoder) {
 		e.field(&m, 178)
 		e.bool(r.Disabled)
 	}
+	if r.OnDependents != 0 {
+		e.field(&m, 800)
+		e.uint(uint64(r.OnDependents))
+	}
 	e.endRecord(m)
 }
 
@@ -3822,6 +3828,8 @@ func (r *UserSetRequest) decode(d *decoder) {
 			r.ServerKey = d.bytes()
 		case 178:
 			r.Disabled = d.bool()
+		case 800:
+			r.OnDependents = OnDependents(d.uint())
 		default:
 			d.skip()
 		}
@@ -3832,12 +3840,18 @@ func (r *UserSetRequest) decode(d *decoder) {
 type UserRemoveRequest struct {
 	// User: name of the user; the same characters as in a queue name.
 	User string
+	// OnDependents: what becomes of the user's dependents: 1 keep them, 2 remove them.
+	OnDependents OnDependents
 }
 
 func (r *UserRemoveRequest) encode(e *encoder) {
 	m := e.beginRecord()
 	e.field(&m, 172)
 	e.text(r.User)
+	if r.OnDependents != 0 {
+		e.field(&m, 800)
+		e.uint(uint64(r.OnDependents))
+	}
 	e.endRecord(m)
 }
 
@@ -3846,6 +3860,8 @@ func (r *UserRemoveRequest) decode(d *decoder) {
 		switch d.field() {
 		case 172:
 			r.User = d.text()
+		case 800:
+			r.OnDependents = OnDependents(d.uint())
 		default:
 			d.skip()
 		}
@@ -4008,6 +4024,8 @@ type GrantSetRequest struct {
 	Scope string
 	// Rights: sum of the permissions; 0 removes the grant.
 	Rights uint32
+	// OnDependents: what becomes of the dependents of a permission that is taken away: 1 keep them, 2 remove them.
+	OnDependents OnDependents
 }
 
 func (r *GrantSetRequest) encode(e *encoder) {
@@ -4018,6 +4036,10 @@ func (r *GrantSetRequest) encode(e *encoder) {
 	e.text(r.Scope)
 	e.field(&m, 183)
 	e.uint(uint64(r.Rights))
+	if r.OnDependents != 0 {
+		e.field(&m, 800)
+		e.uint(uint64(r.OnDependents))
+	}
 	e.endRecord(m)
 }
 
@@ -4030,6 +4052,8 @@ func (r *GrantSetRequest) decode(d *decoder) {
 			r.Scope = d.text()
 		case 183:
 			r.Rights = uint32(d.uint())
+		case 800:
+			r.OnDependents = OnDependents(d.uint())
 		default:
 			d.skip()
 		}
@@ -4110,16 +4134,24 @@ func (r *UserLimitRequest) decode(d *decoder) {
 type GrantDependentsRequest struct {
 	// User: name of the user; the same characters as in a queue name.
 	User string
-	// Scope: the scope of the grant that was revoked or reduced.
+	// Scope: the scope of the grant that is revoked or reduced.
 	Scope string
+	// Rights: answer as if the grant on scope had these permissions; absent = as it is.
+	Rights *uint32
 }
 
 func (r *GrantDependentsRequest) encode(e *encoder) {
 	m := e.beginRecord()
 	e.field(&m, 172)
 	e.text(r.User)
-	e.field(&m, 182)
-	e.text(r.Scope)
+	if r.Scope != "" {
+		e.field(&m, 182)
+		e.text(r.Scope)
+	}
+	if r.Rights != nil {
+		e.field(&m, 183)
+		e.uint(uint64(*r.Rights))
+	}
 	e.endRecord(m)
 }
 
@@ -4130,6 +4162,8 @@ func (r *GrantDependentsRequest) decode(d *decoder) {
 			r.User = d.text()
 		case 182:
 			r.Scope = d.text()
+		case 183:
+			r.Rights = Ptr(uint32(d.uint()))
 		default:
 			d.skip()
 		}
@@ -11053,9 +11087,9 @@ func (r *GrantListReply) decode(d *decoder) {
 
 // Dependent is the protocol's record dependent.
 type Dependent struct {
-	// Kind: 1 subscription, 2 dead-letter target, 3 redrive, 4 push target.
+	// Kind: 1 subscription, 2 dead-letter target, 3 redrive, 4 push target, 5 default user.
 	Kind DependentKind
-	// Source: the topic or queue that the messages come from.
+	// Source: the topic or queue that the messages come from; empty for the default user.
 	Source string
 	// Target: the queue that they go to, or the start of a push target's URL without its query.
 	Target string

@@ -180,6 +180,12 @@ export const DependentKind: {
   readonly DEAD_LETTER: 2;
   readonly REDRIVE: 3;
   readonly PUSH_TARGET: 4;
+  readonly DEFAULT_USER: 5;
+};
+
+export const OnDependents: {
+  readonly KEEP: 1;
+  readonly REMOVE: 2;
 };
 
 export const PushState: {

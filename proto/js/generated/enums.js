@@ -158,6 +158,12 @@ const DependentKind = Object.freeze({
   DEAD_LETTER: 2,
   REDRIVE: 3,
   PUSH_TARGET: 4,
+  DEFAULT_USER: 5,
+});
+
+const OnDependents = Object.freeze({
+  KEEP: 1,
+  REMOVE: 2,
 });
 
 const PushState = Object.freeze({
@@ -244,6 +250,7 @@ module.exports = {
   NodeRole,
   Condition,
   DependentKind,
+  OnDependents,
   PushState,
   PushControl,
   RetryingAction,

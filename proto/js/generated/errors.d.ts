@@ -207,6 +207,11 @@ export class NoSubscriber extends HoldfastError {
   readonly status: "NoSubscriber";
 }
 
+/** The user would keep a way to the data. */
+export class HasDependents extends HoldfastError {
+  readonly status: "HasDependents";
+}
+
 /** The bundle has finished, or was cancelled or abandoned. */
 export class BundleEnded extends HoldfastError {
   readonly status: "BundleEnded";

@@ -250,6 +250,12 @@ class NoSubscriber extends HoldfastError {
   static category = "client";
 }
 
+class HasDependents extends HoldfastError {
+  static code = 46;
+  static status = "HasDependents";
+  static category = "client";
+}
+
 class BundleEnded extends HoldfastError {
   static code = 48;
   static status = "BundleEnded";
@@ -298,5 +304,6 @@ module.exports = {
   AlreadyDecided,
   ForceRequired,
   NoSubscriber,
+  HasDependents,
   BundleEnded,
 };

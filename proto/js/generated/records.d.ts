@@ -984,11 +984,15 @@ export interface UserSetInput {
   serverKey?: Uint8Array;
   /** the user cannot log in, and open connections are closed */
   disabled?: boolean;
+  /** with `disabled`, what becomes of the user's push targets: 1 keep them, 2 remove them (see `OnDependents`) */
+  onDependents?: number | bigint;
 }
 
 export interface UserRemoveInput {
   /** name of the user; the same characters as in a queue name */
   user: string;
+  /** what becomes of the user's dependents: 1 keep them, 2 remove them (see `OnDependents`) */
+  onDependents?: number | bigint;
 }
 
 export interface UserListInput {
@@ -1032,6 +1036,11 @@ export interface GrantSetInput {
   scope: string;
   /** sum of the permissions; 0 removes the grant */
   rights: number | bigint;
+  /**
+   * what becomes of the dependents of a permission that is taken away: 1 keep them, 2 remove them (see
+   * `OnDependents`)
+   */
+  onDependents?: number | bigint;
 }
 
 export interface GrantListInput {
@@ -1053,8 +1062,10 @@ export interface UserLimitInput {
 export interface GrantDependentsInput {
   /** name of the user; the same characters as in a queue name */
   user: string;
-  /** the scope of the grant that was revoked or reduced */
-  scope: string;
+  /** the scope of the grant that is revoked or reduced */
+  scope?: string;
+  /** answer as if the grant on `scope` had these permissions; absent = as it is */
+  rights?: number | bigint;
 }
 
 export interface TopicRecallInput {
@@ -2745,9 +2756,9 @@ export interface GrantListReply {
 }
 
 export interface Dependent {
-  /** 1 subscription, 2 dead-letter target, 3 redrive, 4 push target (see `DependentKind`) */
+  /** 1 subscription, 2 dead-letter target, 3 redrive, 4 push target, 5 default user (see `DependentKind`) */
   kind: number;
-  /** the topic or queue that the messages come from */
+  /** the topic or queue that the messages come from; empty for the default user */
   source: string;
   /** the queue that they go to, or the start of a push target's URL without its query */
   target: string;
@@ -3446,7 +3457,8 @@ export interface Ops {
   userSet(request: UserSetInput): Promise<ExistedReply>;
   /**
    * Remove a user, with all tokens and grants. The user's connections are closed. Fails with NotFound if there is
-   * no such user.
+   * no such user. If GRANT_DEPENDENTS lists anything for the user, it fails with HasDependents and changes
+   * nothing, unless it has `on_dependents`.
    */
   userRemove(request: UserRemoveInput): Promise<unknown>;
   /** List users. They are ordered by name, and returned in pages. */
@@ -3466,7 +3478,8 @@ export interface Ops {
   /**
    * Set a user's permissions on queues and topics. A grant applies to one name or to all names with a prefix,
    * takes effect at once, and replaces the grant with the same scope. A request that no grant allows fails with
-   * AccessDenied.
+   * AccessDenied. If it takes a permission away and GRANT_DEPENDENTS lists anything for that change, it fails with
+   * HasDependents and changes nothing, unless it has `on_dependents`.
    */
   grantSet(request: GrantSetInput): Promise<unknown>;
   /** List the grants of a user. They are ordered by scope. */
@@ -3474,10 +3487,10 @@ export interface Ops {
   /** Limit the number of connections of a user. Further logins fail with RateLimited; open connections stay open. */
   userLimit(request: UserLimitInput): Promise<unknown>;
   /**
-   * List what a user could have set up with a grant that it has lost. These are the subscriptions, dead-letter
-   * targets and unfinished redrives with one end in `scope`, where the user lacks the permission to set them up,
-   * and the other end among the user's own names. The cluster does not record who set them up. The list also has
-   * the push targets in `scope` whose URL this user set, if the user lacks `manage` there.
+   * List the ways in which a user keeps access without a permission. With `scope`, these are the subscriptions,
+   * dead-letter targets and unfinished redrives that move messages between the scope and the user's other names,
+   * where its permissions would not allow that. The cluster does not record who set them up. The list also has the
+   * push targets in `scope` whose URL this user set, if the user lacks `manage` there.
    */
   grantDependents(request: GrantDependentsInput): Promise<GrantDependentsReply>;
   /**

@@ -656,11 +656,13 @@ const userSetRecord = {
   storedKey: { number: 176, type: "bytes" },
   serverKey: { number: 177, type: "bytes" },
   disabled: { number: 178, type: "bool" },
+  onDependents: { number: 800, type: "uint" },
 };
 
 /** @type {Table} */
 const userRemoveRecord = {
   user: { number: 172, type: "text" },
+  onDependents: { number: 800, type: "uint" },
 };
 
 /** @type {Table} */
@@ -695,6 +697,7 @@ const grantSetRecord = {
   user: { number: 172, type: "text" },
   scope: { number: 182, type: "text" },
   rights: { number: 183, type: "uint" },
+  onDependents: { number: 800, type: "uint" },
 };
 
 /** @type {Table} */
@@ -714,6 +717,7 @@ const userLimitRecord = {
 const grantDependentsRecord = {
   user: { number: 172, type: "text" },
   scope: { number: 182, type: "text" },
+  rights: { number: 183, type: "uint" },
 };
 
 /** @type {Table} */

@@ -60,6 +60,7 @@ from .errors import (
     AlreadyDecided,
     ForceRequired,
     NoSubscriber,
+    HasDependents,
     BundleEnded,
 )
 
@@ -143,6 +144,7 @@ __all__ = [
     "AlreadyDecided",
     "ForceRequired",
     "NoSubscriber",
+    "HasDependents",
     "BundleEnded",
     # END exported errors
 ]

@@ -1393,6 +1393,7 @@ def user_set(
     stored_key: bytes | None = None,
     server_key: bytes | None = None,
     disabled: bool | None = None,
+    on_dependents: records.OnDependents | None = None,
 ) -> Plan[records.ExistedReply]:
     """Create or change a user. The client derives a verifier from the password as in RFC 5802: a random `salt`,
     `iterations`, StoredKey and ServerKey. The password never reaches a node. Give all four or none. Without them, a new
@@ -1410,6 +1411,8 @@ def user_set(
         fields[177] = server_key
     if disabled is not None:
         fields[178] = disabled
+    if on_dependents is not None:
+        fields[800] = on_dependents
     return records.ExistedReply.decode((yield Request(Op.USER_SET, fields)).fields)
 
 
@@ -1418,11 +1421,15 @@ def user_remove(
     /,
     *,
     user: str,
+    on_dependents: records.OnDependents | None = None,
 ) -> Plan[None]:
     """Remove a user, with all tokens and grants. The user's connections are closed. Fails with NotFound if there is no
-    such user."""
+    such user. If GRANT_DEPENDENTS lists anything for the user, it fails with HasDependents and changes nothing, unless
+    it has `on_dependents`."""
     fields: Fields = {}
     fields[172] = user
+    if on_dependents is not None:
+        fields[800] = on_dependents
     yield Request(Op.USER_REMOVE, fields)
 
 
@@ -1502,14 +1509,18 @@ def grant_set(
     user: str,
     scope: str,
     rights: int,
+    on_dependents: records.OnDependents | None = None,
 ) -> Plan[None]:
     """Set a user's permissions on queues and topics. A grant applies to one name or to all names with a prefix, takes
-    effect at once, and replaces the grant with the same scope. A request that no grant allows fails with
-    AccessDenied."""
+    effect at once, and replaces the grant with the same scope. A request that no grant allows fails with AccessDenied.
+    If it takes a permission away and GRANT_DEPENDENTS lists anything for that change, it fails with HasDependents and
+    changes nothing, unless it has `on_dependents`."""
     fields: Fields = {}
     fields[172] = user
     fields[182] = scope
     fields[183] = rights
+    if on_dependents is not None:
+        fields[800] = on_dependents
     yield Request(Op.GRANT_SET, fields)
 
 
@@ -1550,15 +1561,19 @@ def grant_dependents(
     /,
     *,
     user: str,
-    scope: str,
+    scope: str | None = None,
+    rights: int | None = None,
 ) -> Plan[records.GrantDependentsReply]:
-    """List what a user could have set up with a grant that it has lost. These are the subscriptions, dead-letter
-    targets and unfinished redrives with one end in `scope`, where the user lacks the permission to set them up, and the
-    other end among the user's own names. The cluster does not record who set them up. The list also has the push
-    targets in `scope` whose URL this user set, if the user lacks `manage` there."""
+    """List the ways in which a user keeps access without a permission. With `scope`, these are the subscriptions, dead-
+    letter targets and unfinished redrives that move messages between the scope and the user's other names, where its
+    permissions would not allow that. The cluster does not record who set them up. The list also has the push targets in
+    `scope` whose URL this user set, if the user lacks `manage` there."""
     fields: Fields = {}
     fields[172] = user
-    fields[182] = scope
+    if scope is not None:
+        fields[182] = scope
+    if rights is not None:
+        fields[183] = rights
     return records.GrantDependentsReply.decode((yield Request(Op.GRANT_DEPENDENTS, fields)).fields)
 
 

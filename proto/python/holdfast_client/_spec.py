@@ -527,6 +527,7 @@ class Field:
     FIRST_FAILED_AT: Final = 741
     MISSING: Final = 742
     GROUPS: Final = 780
+    ON_DEPENDENTS: Final = 800
     MEANS: Final = 900
     REQUIRE_SUCCESS: Final = 901
     STUCK: Final = 902

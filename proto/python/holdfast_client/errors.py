@@ -169,5 +169,9 @@ class NoSubscriber(HoldfastError, code=43, category="client"):
     """The topic has no subscription and no history."""
 
 
+class HasDependents(HoldfastError, code=46, category="client"):
+    """The user would keep a way to the data."""
+
+
 class BundleEnded(HoldfastError, code=48, category="client"):
     """The bundle has finished, or was cancelled or abandoned."""

@@ -190,6 +190,12 @@ class DependentKind(OpenEnum):
     DEAD_LETTER = 2
     REDRIVE = 3
     PUSH_TARGET = 4
+    DEFAULT_USER = 5
+
+
+class OnDependents(OpenEnum):
+    KEEP = 1
+    REMOVE = 2
 
 
 class PushState(OpenEnum):
@@ -2581,9 +2587,9 @@ class GrantListReply:
 @dataclass(slots=True, kw_only=True)
 class Dependent:
     kind: DependentKind
-    """1 subscription, 2 dead-letter target, 3 redrive, 4 push target"""
+    """1 subscription, 2 dead-letter target, 3 redrive, 4 push target, 5 default user"""
     source: str
-    """the topic or queue that the messages come from"""
+    """the topic or queue that the messages come from; empty for the default user"""
     target: str
     """the queue that they go to, or the start of a push target's URL without its query"""
     redrive: int

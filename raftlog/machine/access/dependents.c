@@ -1,17 +1,19 @@
 /* dependents.c: GRANT_DEPENDENTS: list the routes that still move messages for a user who has
- * lost a permission. A route is a subscription, a dead-letter setting, a redrive or a push
- * target.
+ * lost a permission, or is about to. A route is a subscription, a dead-letter setting, a redrive or
+ * a push target.
  *
  * Nothing records who set up a route, so the answer follows from the grants that are left. It
- * is the same for routes of every release, and when it is asked again later. A route with
- * both ends in the lost scope gives the user no access, and is not listed.
+ * is the same for routes of every release, and when it is asked again later. A route is listed
+ * only if the user may do more at one end than at the other, which is in the scope.
  *
- * A push target is the exception: its other end is outside, so it records who set its URL.
+ * A push target is the exception: its other end is outside, so it records who set its URL. It is also
+ * the only route that serves a user who is disabled or removed.
  *
  * The search goes through the subscriptions and then the queues, in the order of their keys, so
  * that it can continue after the state has changed. A route that exists throughout is found. */
 #include "proto/bytes.h"
 #include "proto/push_url.h"
+#include "proto/sign_in_secret.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/push/target.h"
@@ -21,7 +23,7 @@
 /* One step visits at most this many subscriptions or queues. */
 #define STEP_ITEMS 1024U
 
-enum phase { BEGIN, SUBSCRIPTIONS, QUEUES, END };
+enum phase { BEGIN, SUBSCRIPTIONS, QUEUES, USERS, END };
 
 struct search {
     struct machine *m;
@@ -30,40 +32,76 @@ struct search {
     struct op_reply *reply;
 };
 
-static bool has(const struct search *s, uint32_t right, struct slice name)
+/* Without a scope, the user loses everything. */
+static bool in_scope(const struct search *s, struct slice name)
 {
-    return (machine_rights_implied(machine_rights(s->m, s->op->user, name, false)) &
-            right) != 0;
+    return s->op->scope.data == NULL || user_scope_covers(s->op->scope, name, false);
 }
 
-static bool has_lost(const struct search *s, uint32_t right, struct slice name)
+static uint32_t rights_left(const struct search *s, struct slice name)
 {
-    return user_scope_covers(s->op->scope, name, false) && !has(s, right, name);
+    const struct op_grant_dependents *op = s->op;
+
+    if (op->scope.data == NULL) {
+        return 0;
+    }
+    return machine_rights_implied(op->has_rights && in_scope(s, name)
+                                      ? user_rights_without(s->m, op->user, name, op->scope) |
+                                            op->rights
+                                      : machine_rights(s->m, op->user, name, false));
 }
 
-/* Through this route, does the user still send into the scope, or read from it? */
+static bool has_own_push_target(const struct search *s, struct slice queue, struct target *t)
+{
+    const struct queue *q = queue_find(&s->m->queues, queue);
+
+    return q != NULL && target_get(s->m, q, t) &&
+           slice_equal(slice_of(t->user, t->user_len), s->op->user);
+}
+
+/* A push target in the scope is listed itself, so the routes that lead to it are not. */
+static bool reads_from_scope(const struct search *s, const struct op_dependent *d)
+{
+    const uint32_t reading = RIGHT_VIEW | RIGHT_RECEIVE;
+    const uint32_t lost = reading & ~rights_left(s, d->source);
+    struct target t;
+
+    return (rights_left(s, d->target) & lost) != 0 ||
+           (lost != 0 && !in_scope(s, d->target) && has_own_push_target(s, d->target, &t));
+}
+
+/* Publishers need no permission on a topic's subscribers, so `send` on the source does not count. */
+static bool sends_into_scope(const struct search *s, const struct op_dependent *d)
+{
+    return (rights_left(s, d->target) & RIGHT_SEND) == 0 &&
+           (rights_left(s, d->source) & RIGHT_MANAGE) != 0;
+}
+
 static bool depends(const struct search *s, const struct op_dependent *d)
 {
-    bool subscribes = d->kind == DEPENDENT_SUBSCRIPTION;
-
-    if (d->kind == DEPENDENT_PUSH_TARGET) {
-        return has_lost(s, RIGHT_MANAGE, d->source);
+    if (d->kind == DEPENDENT_DEFAULT_USER) {
+        return true;
     }
-    return (has_lost(s, subscribes ? RIGHT_MANAGE : RIGHT_SEND, d->target) &&
-            has(s, RIGHT_MANAGE, d->source)) ||
-           (has_lost(s, RIGHT_MANAGE, d->source) &&
-            has(s, subscribes ? RIGHT_MANAGE : RIGHT_RECEIVE, d->target));
+    if (d->kind == DEPENDENT_PUSH_TARGET) {
+        return in_scope(s, d->source) && (rights_left(s, d->source) & RIGHT_MANAGE) == 0;
+    }
+    return d->target.len > 0 && ((in_scope(s, d->source) && reads_from_scope(s, d)) ||
+                                 (in_scope(s, d->target) && sends_into_scope(s, d)));
 }
 
 static void consider(const struct search *s, struct op_dependent d)
 {
     struct op_grant_dependents_reply *list = &s->reply->grant_dependents;
 
-    if (d.target.len == 0 || list->more || !depends(s, &d)) {
+    if (list->more || !depends(s, &d)) {
         return;
     }
     if (list->count == LIMIT_LIST) {
         list->more = true;
+        return;
+    }
+    if (d.kind == DEPENDENT_DEFAULT_USER) {
+        list->dependents[list->count++] = d;
         return;
     }
     d.source.data = arena_copy(s->arena, d.source.data, d.source.len);
@@ -132,8 +170,7 @@ static void consider_queue(const struct search *s, struct slice name)
                         .source = slice_of(history->name, history->name_len),
                         .target = name});
     }
-    if (!target_get(s->m, q, &t) ||
-        !slice_equal(slice_of(t.user, t.user_len), s->op->user)) {
+    if (!has_own_push_target(s, name, &t)) {
         return;
     }
     target_settings(&t, &settings);
@@ -142,6 +179,42 @@ static void consider_queue(const struct search *s, struct slice name)
     consider(s, (struct op_dependent){.kind = DEPENDENT_PUSH_TARGET,
                                       .source = name,
                                       .target = slice_of(settings.url, len)});
+}
+
+static bool has_proxy_login(const struct search *s, struct slice user)
+{
+    uint8_t key[USER_KEY_MAX];
+    struct user_token token;
+
+    return user_token_find(s->m, user_key(key, user, slice_text(PROXY_LOGIN_TOKEN)), &token);
+}
+
+static bool is_address(struct slice user)
+{
+    return memchr(user.data, ':', user.len) != NULL;
+}
+
+/* A person without a user gets the default user of the proxy login, so removing a user can give
+ * access. A disabled user may exist only to prevent that. */
+static bool may_be_a_persons(const struct search *s)
+{
+    struct user user;
+
+    return is_address(s->op->user) || has_proxy_login(s, s->op->user) ||
+           (user_find(s->m, s->op->user, &user) && user.disabled);
+}
+
+/* Only the gateways know their default user. It can be any whose name is not an address. */
+static void consider_user(const struct search *s, struct slice name)
+{
+    const struct op_grant_dependents_reply *list = &s->reply->grant_dependents;
+    struct user user;
+
+    if ((list->count == 0 || list->dependents[list->count - 1].kind != DEPENDENT_DEFAULT_USER) &&
+        !is_address(name) && !slice_equal(name, s->op->user) && user_find(s->m, name, &user) &&
+        has_proxy_login(s, name)) {
+        consider(s, (struct op_dependent){.kind = DEPENDENT_DEFAULT_USER});
+    }
 }
 
 /* Visits the keys of a tree after the last one. Returns whether it has reached the end. */
@@ -179,7 +252,7 @@ static void begin(const struct search *s)
     struct op_grant_dependents_reply *list = &s->reply->grant_dependents;
     struct user user;
 
-    if (!op_scope_valid(s->op->scope)) {
+    if (s->op->scope.data != NULL ? !op_scope_valid(s->op->scope) : s->op->has_rights) {
         (void)refuse(s->arena, &s->reply->error, HF_E_INVALID_ARGUMENT, "scope",
                      "a scope must be a name, a prefix followed by *, or * alone");
         return;
@@ -197,6 +270,24 @@ static void begin(const struct search *s)
     consider_redrives(s);
 }
 
+/* Returns whether the phase is complete. */
+static bool step(const struct search *s, struct machine_dependents_search *search)
+{
+    const bool has_scope = s->op->scope.data != NULL;
+
+    switch (search->phase) {
+    case BEGIN:
+        begin(s);
+        return true;
+    case SUBSCRIPTIONS:
+        return !has_scope || walk(s, search, TREE_QUEUESUB, consider_subscription);
+    case QUEUES:
+        return walk(s, search, TREE_QNAME, consider_queue);
+    default:
+        return has_scope || !may_be_a_persons(s) || walk(s, search, TREE_USER, consider_user);
+    }
+}
+
 bool machine_grant_dependents_step(struct machine *m,
                                    const struct op_grant_dependents *op,
                                    struct machine_dependents_search *search,
@@ -204,12 +295,7 @@ bool machine_grant_dependents_step(struct machine *m,
 {
     const struct search s = {m, op, arena, reply};
 
-    if (search->phase == BEGIN) {
-        begin(&s);
-        search->phase++;
-    } else if (search->phase == SUBSCRIPTIONS
-                   ? walk(&s, search, TREE_QUEUESUB, consider_subscription)
-                   : walk(&s, search, TREE_QNAME, consider_queue)) {
+    if (step(&s, search)) {
         search->phase++;
         search->last_len = 0;
     }

@@ -73,6 +73,10 @@ bool user_key_of(struct slice key, struct slice user, struct slice *rest);
 /* Is `name` within the scope? `beginning`: are all names that begin with it? */
 bool user_scope_covers(struct slice scope, struct slice name, bool beginning);
 
+/* The sum of enum right that the user has for a name through all grants but the one on `scope`. */
+uint32_t user_rights_without(struct machine *m, struct slice user, struct slice name,
+                             struct slice scope);
+
 /* ---- lists for a viewer: a user's name, or absent for one who sees everything ---- */
 
 bool user_sees(struct machine *m, struct slice viewer, struct slice name);

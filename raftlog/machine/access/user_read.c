@@ -76,9 +76,10 @@ bool user_scope_covers(struct slice scope, struct slice name, bool beginning)
 
 /* The rights from the scopes that end with a star and cover the name. `*shortest` becomes the
  * length of the shortest one without its star. Each lookup skips to the next place at which a
- * scope branches off the name, so the number of grants hardly matters. */
+ * scope branches off the name, so the number of grants hardly matters. The scope `ignored` does not
+ * count. */
 static uint32_t rights_by_prefix(struct machine *m, struct slice user, struct slice name,
-                                 uint32_t *shortest)
+                                 struct slice ignored, uint32_t *shortest)
 {
     uint8_t pattern[LIMIT_SCOPE];
     uint8_t from[USER_KEY_MAX];
@@ -106,7 +107,8 @@ static uint32_t rights_by_prefix(struct machine *m, struct slice user, struct sl
         if (common < len) {
             break;
         }
-        if (common + 1 == scope.len && scope.data[common] == '*') {
+        if (common + 1 == scope.len && scope.data[common] == '*' &&
+            !slice_equal(scope, ignored)) {
             *shortest = rights == 0 ? common : *shortest;
             rights |= bytes_get_u32(value.data);
         }
@@ -120,9 +122,18 @@ uint32_t machine_rights(struct machine *m, struct slice user, struct slice name,
                         bool beginning)
 {
     uint32_t shortest = 0;
-    const uint32_t rights = rights_by_prefix(m, user, name, &shortest);
+    const uint32_t rights = rights_by_prefix(m, user, name, (struct slice){0}, &shortest);
 
     return beginning || name.len == 0 ? rights : rights | machine_grant(m, user, name);
+}
+
+uint32_t user_rights_without(struct machine *m, struct slice user, struct slice name,
+                             struct slice scope)
+{
+    uint32_t shortest = 0;
+    const uint32_t rights = rights_by_prefix(m, user, name, scope, &shortest);
+
+    return slice_equal(name, scope) ? rights : rights | machine_grant(m, user, name);
 }
 
 uint32_t machine_grant(struct machine *m, struct slice user, struct slice scope)
@@ -189,7 +200,7 @@ bool machine_view_sees(struct machine *m, struct machine_view *view, struct slic
     if (slice_compare(name, slice_of(view->until, view->until_len)) < 0) {
         return view->sees;
     }
-    view->sees = rights_by_prefix(m, view->user, name, &shortest) != 0;
+    view->sees = rights_by_prefix(m, view->user, name, (struct slice){0}, &shortest) != 0;
     if (view->sees) {
         until = slice_of(name.data, shortest);
     } else if (machine_grant(m, view->user, name) != 0) {

@@ -33,6 +33,6 @@ holdfast-gateway --http-listen "127.0.0.1:$port" --beanstalk-listen "127.0.0.1:$
 gateway=$!
 wait_started $gateway 'the gateway' grep -q 'ready http' "$work/gateway"
 
-[ $# -gt 0 ] || set -- walk tenants publishers readers viewers rejected
+[ $# -gt 0 ] || set -- walk tenants dependents publishers readers viewers rejected
 WORK=$work PORT=$port PYTHONPATH=tests/doors/access:tests/doors/rocketmq:tests/doors/troubleshooting:proto/spec:$PYTHONPATH \
     python3 -B -W ignore::ResourceWarning -m unittest "$@"

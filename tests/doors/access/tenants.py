@@ -198,55 +198,6 @@ class Hints(Tenant):
 
 
 class Names(Tenant):
-    def dependents(self, *words):
-        found = json.loads(self.done("user", *words, "--json", token=ROOT)).get("dependents", [])
-        return sorted((one["kind"], one["source"], one["target"], one["removed"]) for one in found)
-
-    def test_a_revoked_grant_lists_its_dependents(self):
-        a, b = self.a, self.b
-        grant(self.user, b("*"), "manage")
-        for name in (a("sub"), a("out"), b("in"), b("sub")):
-            root("QUEUE_CREATE", queue=name)
-        root("TOPIC_CREATE", topic=b("news"))
-        root("TOPIC_SUBSCRIBE", topic=b("news"), queue=b("sub"))
-        root("QUEUE_SET", queue=b("sub"), attributes={"dead_letter": b("in")})
-        root("SEND", queue=a("out"), entries=[{"body": "x"}] * 200)
-        self.done("topic", "subscribe", b("news"), a("sub"))
-        self.done("queue", "set", a("out"), "dead_letter=" + b("in"))
-        self.done("redrive", "start", a("out"), "--to", b("in"), "--rate", "1")
-        routes = [
-            ("dead_letter", a("out"), b("in")),
-            ("redrive", a("out"), b("in")),
-            ("subscription", b("news"), a("sub")),
-        ]
-        self.assertEqual(self.dependents("grant", self.user, b("*"), "send"), [(*routes[2], False)])
-        self.assertEqual(self.dependents("revoke", self.user, b("*")), [(*route, False) for route in routes])
-        self.assertRegex(
-            self.done("user", "revoke", self.user, b("*"), token=ROOT), f"(?s){a('sub')}.*--remove-dependents"
-        )
-        removed = self.dependents("revoke", self.user, b("*"), "--remove-dependents")
-        self.assertEqual(removed, [(*route, True) for route in routes])
-        self.assertEqual(self.dependents("revoke", self.user, b("*")), [])
-        left = root("TOPIC_SHOW", topic=b("news"))["topics"][0]["subscriptions"]
-        self.assertEqual([one["queue"] for one in left], [b("sub")])
-
-    def test_a_revoked_grant_lists_only_the_push_targets_of_its_user(self):
-        b, url = self.b, "http://app.test/jobs"
-        grant(self.user, b("*"), "manage")
-        for name in (b("mine"), b("theirs"), self.a("own")):
-            root("QUEUE_CREATE", queue=name)
-            root("PUSH_SET", queue=name, attributes={"url": "http://other.test/"})
-        audit = Audit()
-        for name in (b("mine"), self.a("own")):
-            self.done("push", "set", name, url + "?token=hidden", "--wait", "0")
-        api("PUSH_SET", self.token, queue=b("theirs"), attributes={"timeout": "1m"})
-        api("PUSH_SET", self.token, queue=b("theirs"), attributes={"url": "http://ann:hidden@app.test/"})
-        api("PUSH_CONTROL", self.token, queue=b("mine"), kind="hold")
-        changes = [line["change"] for line in audit.new(user=self.user)]
-        self.assertEqual(changes, [f"url={url}"] * 2 + ["timeout=60000", "url"])
-        removed = self.dependents("grant", self.user, b("*"), "receive", "--remove-dependents")
-        self.assertEqual(removed, [("push_target", b("mine"), url, True)])
-
     def test_push_targets_are_listed_with_receive(self):
         queue = self.b("q")
         root("QUEUE_CREATE", queue=queue)

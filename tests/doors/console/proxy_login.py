@@ -88,7 +88,7 @@ class Headers(unittest.TestCase):
         self.assertRegex(self.gateway.log(), r"person=ann@example.org credential=proxy op=CONSOLE_SIGN_IN .*result=OK")
 
     def test_everybody_else_is_the_default_user_and_never_root(self):
-        for person in "bob@example.org", "@root", "root", "admin", "ann:example.org", "Zoë Müller", "x" * 200:
+        for person in "bob@example.org", "@root", "root", "ann:example.org", "Zoë Müller", "x" * 200:
             session = self.sign_in(person)
             self.assertEqual(session["user"], "staff")
             self.assertEqual(self.ask(person, "/v1/queue-list", {}, session["code"])[0], 200)
@@ -173,17 +173,53 @@ class Headers(unittest.TestCase):
         for forged in ann.replace("-", "_"), ann.replace(":", " :"), ann.replace(":", "\t:"), " " + ann:
             for lines in (forged, bob), (bob, forged):
                 self.assertIn(self.raw(*lines, secret), (None, "staff"), lines)
-        for name in "Ann@example.org", "ann%40example.org", '"ann@example.org"', "ann@example.org x", ":root":
+        for name in "ann%40example.org", '"ann@example.org"', "ann@example.org x", ":root":
             self.assertEqual(self.raw(f"{PERSON}: {name}", secret), "staff", name)
 
-    def test_a_revoked_or_deleted_user_leaves_the_default_user(self):
-        for user, end in ("cy", "user revoke-token cy proxy-login"), ("ed", "user delete ed"):
-            add_user(user, "manage")
-            code = self.sign_in(user)["code"]
-            self.assertEqual(self.purge(user, code), 200)
-            support.cli(*end.split())
-            self.assertEqual(self.purge(user, code), 401)
-            self.assertEqual(self.sign_in(user)["user"], "staff")
+    def test_a_person_who_has_a_user_never_gets_the_default_user(self):
+        shared = self.sign_in("cy")["code"]
+        add_user("cy", "manage")
+        code = self.sign_in("cy")["code"]
+        self.assertEqual(self.purge("cy", code), 200)
+        support.cli("user", "revoke-token", "cy", "proxy-login")
+        self.assertEqual(self.purge("cy", code), 401)
+        self.assertEqual(self.ask("cy", "/v1/queue-list", {}, shared)[0], 403)
+        for person in "cy", "CY", "admin":
+            status, response = self.ask(person)
+            self.assertEqual(status, 403, response)
+            self.assertIn(f"your user {person.lower()} may not sign in", response["message"])
+
+    def test_deleting_a_user_gives_the_default_user_only_by_choice(self):
+        add_user("ed", "manage")
+        code = self.sign_in("ed")["code"]
+        for flags in (), ("--remove-dependents",):
+            done = subprocess.run(["holdfast", "user", "delete", "ed", *flags], capture_output=True, text=True)
+            self.assertRegex(done.stderr, "HasDependents.*default user.*keep the dependents")
+            self.assertEqual(self.purge("ed", code), 200)
+        support.cli("user", "delete", "ed", "--keep-dependents")
+        self.assertEqual(self.purge("ed", code), 401)
+        self.assertEqual(self.sign_in("ed")["user"], "staff")
+
+    def test_the_case_of_a_name_does_not_matter(self):
+        add_user("Gus:example.org", "manage")
+        self.assertEqual(self.sign_in("Gus@example.org")["user"], "Gus:example.org")
+        self.assertEqual(self.sign_in("ANN@Example.org")["user"], "ann:example.org")
+        support.cli("user", "disable", "Gus:example.org")
+        for person in "Gus@example.org", "gus@example.org", "gUS@EXAMPLE.ORG":
+            self.assert_locked_out(person)
+
+    def test_a_session_belongs_to_the_person_who_began_it(self):
+        """Dora signs out at the proxy, and Finn signs in there with the same browser."""
+        with support.Gateway(NO_DRAIN, *OPTIONS) as gateway:
+            headers = {PERSON: "dora@example.org", SECRET_HEADER: SECRET}
+            response = gateway.request("POST", "/console/session", {"token": ROOT_TOKEN}, headers, PROXY)
+            code, cookie = json.loads(response.text)["code"], response.getheader("Set-Cookie").split(";")[0]
+            for person, status in ("dora@example.org", 200), ("finn@example.org", 401), ("", 401):
+                self.assertEqual(self.purge(person, code, gateway=gateway, Cookie=cookie), status, person)
+                self.assertEqual(self.ask(person, gateway=gateway, Cookie=cookie)[1]["signed_in"], status == 200)
+            self.assertEqual(self.purge("dora@example.org", code, Cookie=cookie), 200)  # on another gateway
+            as_token = {"Authorization": "Bearer " + cookie.split("=")[1]}
+            self.assertEqual(gateway.request("POST", "/v1/queue-list", {}, as_token).status, 401)
 
     def assert_locked_out(self, person):
         status, response = self.ask(person)
@@ -249,7 +285,8 @@ class Options(unittest.TestCase):
     def test_an_incomplete_or_weak_setup_does_not_start(self):
         Path("short").write_text("secret\n")
         cases = [[option for option in OPTIONS if option != missing] for missing in OPTIONS]
-        changes = "secret-file=short", "secret-file=key-secret", "default-user=@root", "header=X-User: "
+        changes = "secret-file=short", "secret-file=key-secret", "header=X-User: "
+        changes += "default-user=@root", "default-user=staff:example.org"
         for options in cases + [[*OPTIONS, f"--proxy-login-{change}"] for change in changes]:
             line = ["holdfast-gateway", "--http-listen", support.free_address(), *options]
             done = subprocess.run(line, capture_output=True, text=True, timeout=support.PATIENCE)

@@ -1,6 +1,9 @@
 /* test_user.c: users, tokens and grants as replicated state. */
+#include "raftlog/machine/access/namesake.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
+
+#include <strings.h>
 
 static const uint8_t *bytes_of(char fill)
 {
@@ -306,6 +309,51 @@ static void zero_hash_is_refused(void **state)
     assert_int_equal(token_create(r, "ann", "none", 0, 0), HF_E_INVALID_ARGUMENT);
 }
 
+/* A different word of up to four letters for each number below 6^4. */
+static void spell_word(uint32_t number, char out[5])
+{
+    static const char alphabet[] = "aAbB_1";
+    uint32_t len = 0;
+
+    do {
+        out[len++] = alphabet[number % 6];
+        number /= 6;
+    } while (number > 0);
+    out[len] = '\0';
+}
+
+static void count_namesake(void *ctx, struct slice name, bool disabled)
+{
+    (void)name;
+    *(uint32_t *)ctx += disabled ? 100 : 1;
+}
+
+static void namesakes_are_found_in_any_case(void **state)
+{
+    enum { WORDS = 6 * 6 * 6 * 6 };
+    struct rig *r = *state;
+    char name[5];
+    char other[5];
+
+    for (uint32_t i = 0; i < WORDS; i += 5) {
+        spell_word(i, name);
+        assert_int_equal(user_set(r, name, 0, i % 2 == 1)->error.status, HF_OK);
+        rig_fresh(r);
+    }
+    for (uint32_t wanted = 0; wanted < WORDS; wanted++) {
+        uint32_t expected = 0;
+        uint32_t found = 0;
+
+        spell_word(wanted, name);
+        for (uint32_t i = 0; i < WORDS; i += 5) {
+            spell_word(i, other);
+            expected += strcasecmp(name, other) != 0 ? 0 : i % 2 == 1 ? 100 : 1;
+        }
+        namesake_each(r->machine, slice_text(name), count_namesake, &found);
+        assert_int_equal(found, expected);
+    }
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
@@ -318,6 +366,7 @@ int main(void)
         T(grants_add_up_by_scope),
         T(a_change_is_noticed),
         T(lists_go_page_by_page),
+        T(namesakes_are_found_in_any_case),
         T(bounds),
         T(zero_hash_is_refused),
     };

@@ -645,13 +645,17 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "user has no password and needs a token, and an existing user keeps the current password. `disabled` is set by every\n"
         "request.\n"
         "\n"
+        "A user is always disabled at once. But if it has set the URL of a push target, the request then fails with\n"
+        "HasDependents, unless it has `on_dependents`.\n"
+        "\n"
         "Permission: `cluster`, or none if `user` is the caller; also `cluster` for `disabled`. A token other than the root token cannot set a password.\n",
     },
     [OP_USER_REMOVE] = {
         "Users",
         "Remove a user, with all tokens and grants",
         "The user's connections are closed. Fails with NotFound if there is no\n"
-        "such user.\n"
+        "such user. If GRANT_DEPENDENTS lists anything for the user, it fails with HasDependents and changes nothing, unless it\n"
+        "has `on_dependents`.\n"
         "\n"
         "Permission: `cluster`.\n",
     },
@@ -690,6 +694,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Set a user's permissions on queues and topics",
         "A grant applies to one name or to all names with a prefix, takes\n"
         "effect at once, and replaces the grant with the same scope. A request that no grant allows fails with AccessDenied.\n"
+        "If it takes a permission away and GRANT_DEPENDENTS lists anything for that change, it fails with HasDependents and\n"
+        "changes nothing, unless it has `on_dependents`.\n"
         "\n"
         "| value | permission | allows |\n"
         "|---|---|---|\n"
@@ -719,11 +725,14 @@ const struct api_text api_texts[OP_NUMBERS] = {
     },
     [OP_GRANT_DEPENDENTS] = {
         "Users",
-        "List what a user could have set up with a grant that it has lost",
-        "These are the subscriptions, dead-letter targets and\n"
-        "unfinished redrives with one end in `scope`, where the user lacks the permission to set them up, and the other end\n"
-        "among the user's own names. The cluster does not record who set them up. The list also has the push targets in\n"
-        "`scope` whose URL this user set, if the user lacks `manage` there.\n"
+        "List the ways in which a user keeps access without a permission",
+        "With `scope`, these are the subscriptions, dead-letter\n"
+        "targets and unfinished redrives that move messages between the scope and the user's other names, where its permissions\n"
+        "would not allow that. The cluster does not record who set them up. The list also has the push targets in `scope` whose\n"
+        "URL this user set, if the user lacks `manage` there.\n"
+        "\n"
+        "Without `scope`, it lists what would outlast the user: all push targets whose URL it set, and the default user of a\n"
+        "[proxy login](operations/proxy-login.md), if its person might get one.\n"
         "\n"
         "Permission: `cluster`.\n",
     },

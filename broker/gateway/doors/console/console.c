@@ -57,6 +57,7 @@ struct console *console_open(struct logins *logins, struct workers *workers,
     if (c != NULL) {
         c->sign_ins.logins = logins;
         c->sign_ins.proxy = *proxy;
+        c->sign_ins.sessions.proxy_secret = proxy->secret;
         c->workers = workers;
         c->visitors = visitors;
         c->pusher = pusher;

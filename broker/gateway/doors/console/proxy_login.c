@@ -72,6 +72,20 @@ const char *proxy_login_identify(const struct proxy_login_config *config,
     return NULL;
 }
 
+/* False: it has no capital letter. */
+static bool to_lower_case(char *name)
+{
+    bool changed = false;
+
+    for (; *name != '\0'; name++) {
+        if (*name >= 'A' && *name <= 'Z') {
+            *name = (char)(*name - 'A' + 'a');
+            changed = true;
+        }
+    }
+    return changed;
+}
+
 bool proxy_login_derive(const struct proxy_login_config *config, const char *person,
                         enum proxy_choice choice, struct proxy_login *out)
 {
@@ -79,8 +93,9 @@ bool proxy_login_derive(const struct proxy_login_config *config, const char *per
 
     if (choice == PROXY_DEFAULT_USER && config->default_user != NULL) {
         (void)snprintf(out->user, sizeof out->user, "%s", config->default_user);
-    } else if (choice != PROXY_OWN_USER ||
-               !proxy_key_own_user(slice_text(person), out->user)) {
+    } else if (choice == PROXY_DEFAULT_USER ||
+               !proxy_key_own_user(slice_text(person), out->user) ||
+               (choice == PROXY_LOWER_CASE_USER && !to_lower_case(out->user))) {
         return false;
     }
     proxy_key_derive(config->key_secret, out->user, out->token);

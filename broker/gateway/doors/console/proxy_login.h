@@ -2,15 +2,15 @@
  *
  * The gateway believes the proxy's header only on a connection from a trusted proxy, and only with
  * the secret that they share. It then logs in with a derived token (base/proxy_key.h): that of the
- * user with the person's name, or else that of the default user.
+ * user with the person's name, as it is spelled or in lower case, or else that of the default user.
  *
- * When the page loads, it asks for its session, and the gateway tries both users. The response has
+ * When the page loads, it asks for its session, and the gateway tries these users. The response has
  * a code for that person and the user that worked, which the page sends with every call. The code
  * selects the user, so no gateway keeps any state. It is also the CSRF token: the proxy adds its
  * headers to the requests that another site causes too, but that site cannot read the code.
  *
  * A code does not expire. So every request names its person to the node, which rejects it if that
- * person's own user is disabled. */
+ * person's own user is disabled, or if the person has a user and acts as another one. */
 #ifndef HF_BROKER_GATEWAY_DOORS_CONSOLE_PROXY_LOGIN_H
 #define HF_BROKER_GATEWAY_DOORS_CONSOLE_PROXY_LOGIN_H
 
@@ -25,7 +25,7 @@ struct proxy_login_config {
 };
 
 /* The users that a person may act as, in the order in which they are tried. */
-enum proxy_choice { PROXY_OWN_USER, PROXY_DEFAULT_USER, PROXY_CHOICES };
+enum proxy_choice { PROXY_OWN_USER, PROXY_LOWER_CASE_USER, PROXY_DEFAULT_USER, PROXY_CHOICES };
 
 struct proxy_login {
     char user[LIMIT_USER + 1];

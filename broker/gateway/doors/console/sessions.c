@@ -88,7 +88,25 @@ void console_session_forget(struct sessions *s, const struct session *session)
 
 /* ---- cookies ---- */
 
-bool console_session_draw(struct session *session, bool local)
+/* Turn a browser's cookie into that of the session, in place. */
+static void bind_to_person(const struct sessions *s, const char *person, char *cookie)
+{
+    const bool is_stored = sign_in_secret_user(slice_text(cookie)).data != NULL;
+    uint8_t key[SECRET_HASH_BYTES];
+    uint8_t hash[SECRET_HASH_BYTES];
+    char digits[HEX_BYTES(SIGN_IN_RANDOM_DIGITS / 2)];
+
+    if (person == NULL || (!is_stored && strlen(cookie) != SIGN_IN_RANDOM_DIGITS)) {
+        return;
+    }
+    secret_hmac(slice_text(s->proxy_secret), slice_text(person), key);
+    secret_hmac(slice_of(key, sizeof key), slice_text(cookie), hash);
+    (void)encoding_to_hex(slice_of(hash, SIGN_IN_RANDOM_DIGITS / 2), digits);
+    memcpy(cookie + (is_stored ? strlen(SIGN_IN_PREFIX) : 0), digits, SIGN_IN_RANDOM_DIGITS);
+}
+
+bool console_session_draw(const struct sessions *s, const struct http_request *http,
+                          struct session *session, bool local)
 {
     uint8_t random[SIGN_IN_RANDOM_DIGITS / 2];
     char digits[HEX_BYTES(sizeof random)];
@@ -107,6 +125,8 @@ bool console_session_draw(struct session *session, bool local)
                        session->user);
         memcpy(session->cookie, secret, sizeof secret);
     }
+    memcpy(session->browser_cookie, session->cookie, sizeof session->cookie);
+    bind_to_person(s, http->person, session->cookie);
     return true;
 }
 
@@ -128,6 +148,7 @@ static bool read_cookie(struct sessions *s, struct slice cookie, struct session 
 
 struct search {
     struct sessions *sessions;
+    const char *person;
     struct session *out;
     bool found;
 };
@@ -143,9 +164,16 @@ static void search_header(void *ctx, const char *name, const char *at)
     for (; !search->found && *at != '\0'; at += strcspn(at, ";")) {
         at += strspn(at, "; \t");
         if (strncmp(at, start, strlen(start)) == 0) {
+            char cookie[SIGN_IN_SECRET_BYTES] = "";
+            size_t len;
+
             at += strlen(start);
-            search->found = read_cookie(search->sessions,
-                                        slice_of(at, strcspn(at, "; \t")), search->out);
+            len = strcspn(at, "; \t");
+            if (len < sizeof cookie) {
+                memcpy(cookie, at, len);
+                bind_to_person(search->sessions, search->person, cookie);
+                search->found = read_cookie(search->sessions, slice_text(cookie), search->out);
+            }
         }
     }
 }
@@ -153,7 +181,7 @@ static void search_header(void *ctx, const char *name, const char *at)
 bool console_session_of(struct sessions *s, const struct http_request *http,
                         struct session *out)
 {
-    struct search search = {.sessions = s, .out = out};
+    struct search search = {.sessions = s, .person = http->person, .out = out};
 
     http_headers(http, search_header, &search);
     return search.found;

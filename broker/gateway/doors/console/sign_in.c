@@ -220,7 +220,7 @@ static void describe(struct signing *s, int status, struct slice why)
 static void end_sign_in(struct signing *s, int status, struct slice why)
 {
     if (status == HF_OK) {
-        set_cookie(s, s->session.cookie);
+        set_cookie(s, s->session.browser_cookie);
     }
     audit(s, "CONSOLE_SIGN_IN", status);
     respond(s, status, why);
@@ -228,7 +228,7 @@ static void end_sign_in(struct signing *s, int status, struct slice why)
 
 static void begin_local(struct signing *s)
 {
-    if (!console_session_draw(&s->session, true)) {
+    if (!console_session_draw(&s->all->sessions, s->call->http, &s->session, true)) {
         end_sign_in(s, HF_E_IO, slice_text("cannot get random bytes from the system"));
     } else if (!console_session_keep(&s->all->sessions, &s->session)) {
         end_sign_in(s, HF_E_MEMORY_LOW, slice_text("the gateway is out of memory"));
@@ -264,7 +264,7 @@ static void begin_session(struct signing *s, int status, struct slice why)
                          (status == HF_E_AUTH_FAILED) - s->counted, clock_mono_ms());
     if (status != HF_OK) {
         end_sign_in(s, status, why);
-    } else if (hash_credential(s) && console_session_draw(&s->session, false)) {
+    } else if (hash_credential(s) && console_session_draw(&s->all->sessions, s->call->http, &s->session, false)) {
         set_sign_in(s, slice_of(s->credential_hash, sizeof s->credential_hash),
                     LIMIT_SIGN_IN_MS, on_stored);
     } else {

@@ -80,6 +80,7 @@ public class HoldfastException extends RuntimeException {
             case ALREADY_DECIDED -> new AlreadyDecided(detail);
             case FORCE_REQUIRED -> new ForceRequired(detail);
             case NO_SUBSCRIBER -> new NoSubscriber(detail);
+            case HAS_DEPENDENTS -> new HasDependents(detail);
             case BUNDLE_ENDED -> new BundleEnded(detail);
             default -> new HoldfastException(status, detail);
         };
@@ -329,6 +330,12 @@ public class HoldfastException extends RuntimeException {
     public static final class NoSubscriber extends HoldfastException {
         private static final long serialVersionUID = 1;
         NoSubscriber(Wire.ErrorDetail detail) { super(Wire.Status.NO_SUBSCRIBER, detail); }
+    }
+
+    /** The user would keep a way to the data. */
+    public static final class HasDependents extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        HasDependents(Wire.ErrorDetail detail) { super(Wire.Status.HAS_DEPENDENTS, detail); }
     }
 
     /** The bundle has finished, or was cancelled or abandoned. */

@@ -496,7 +496,8 @@ public final class Ops {
 
     /**
      * Remove a user, with all tokens and grants. The user's connections are closed. Fails with NotFound if
-     * there is no such user.
+     * there is no such user. If GRANT_DEPENDENTS lists anything for the user, it fails with HasDependents and
+     * changes nothing, unless it has on_dependents.
      */
     public void userRemove(Wire.UserRemoveRequest request) {
         caller.call(request);
@@ -531,7 +532,8 @@ public final class Ops {
     /**
      * Set a user's permissions on queues and topics. A grant applies to one name or to all names with a
      * prefix, takes effect at once, and replaces the grant with the same scope. A request that no grant allows
-     * fails with AccessDenied.
+     * fails with AccessDenied. If it takes a permission away and GRANT_DEPENDENTS lists anything for that
+     * change, it fails with HasDependents and changes nothing, unless it has on_dependents.
      */
     public void grantSet(Wire.GrantSetRequest request) {
         caller.call(request);
@@ -551,9 +553,9 @@ public final class Ops {
     }
 
     /**
-     * List what a user could have set up with a grant that it has lost. These are the subscriptions,
-     * dead-letter targets and unfinished redrives with one end in scope, where the user lacks the permission
-     * to set them up, and the other end among the user's own names. The cluster does not record who set them
+     * List the ways in which a user keeps access without a permission. With scope, these are the
+     * subscriptions, dead-letter targets and unfinished redrives that move messages between the scope and the
+     * user's other names, where its permissions would not allow that. The cluster does not record who set them
      * up. The list also has the push targets in scope whose URL this user set, if the user lacks manage there.
      */
     public Wire.GrantDependentsReply grantDependents(Wire.GrantDependentsRequest request) {

@@ -182,6 +182,8 @@ public final class Wire {
         FORCE_REQUIRED(40, "ForceRequired"),
         /** The topic has no subscription and no history. */
         NO_SUBSCRIBER(43, "NoSubscriber"),
+        /** The user would keep a way to the data. */
+        HAS_DEPENDENTS(46, "HasDependents"),
         /** The bundle has finished, or was cancelled or abandoned. */
         BUNDLE_ENDED(48, "BundleEnded"),
         /** A value that this release does not know. */
@@ -239,6 +241,7 @@ public final class Wire {
                 case 39 -> ALREADY_DECIDED;
                 case 40 -> FORCE_REQUIRED;
                 case 43 -> NO_SUBSCRIBER;
+                case 46 -> HAS_DEPENDENTS;
                 case 48 -> BUNDLE_ENDED;
                 default -> UNRECOGNIZED;
             };
@@ -951,6 +954,8 @@ public final class Wire {
         REDRIVE(3, "redrive"),
         /** Push_target. */
         PUSH_TARGET(4, "push_target"),
+        /** Default_user. */
+        DEFAULT_USER(5, "default_user"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -968,6 +973,33 @@ public final class Wire {
                 case 2 -> DEAD_LETTER;
                 case 3 -> REDRIVE;
                 case 4 -> PUSH_TARGET;
+                case 5 -> DEFAULT_USER;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** The values of a field. */
+    public enum OnDependents {
+        /** Keep. */
+        KEEP(1, "keep"),
+        /** Remove. */
+        REMOVE(2, "remove"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        OnDependents(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static OnDependents of(long number) {
+            return switch ((int) number) {
+                case 1 -> KEEP;
+                case 2 -> REMOVE;
                 default -> UNRECOGNIZED;
             };
         }
@@ -5080,6 +5112,11 @@ public final class Wire {
         public boolean disabled() { return disabled == null ? false : disabled; }
         public UserSetRequest disabled(boolean value) { disabled = value; return this; }
 
+        Long onDependents;
+        /** With disabled, what becomes of the user's push targets: 1 keep them, 2 remove them. */
+        public OnDependents onDependents() { return OnDependents.of(onDependents == null ? 0 : onDependents); }
+        public UserSetRequest onDependents(OnDependents value) { onDependents = value.number(); return this; }
+
         @Override public int operation() { return 70; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5088,13 +5125,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {user, salt, iterations, storedKey, serverKey, disabled});
+            out.begin(new Object[] {user, salt, iterations, storedKey, serverKey, disabled, onDependents});
             out.text(172, user);
             out.bytes(174, salt);
             out.unsigned(175, iterations);
             out.bytes(176, storedKey);
             out.bytes(177, serverKey);
             out.bool(178, disabled);
+            out.unsigned(800, onDependents);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5105,6 +5143,7 @@ public final class Wire {
                 case 176 -> storedKey = in.bytes();
                 case 177 -> serverKey = in.bytes();
                 case 178 -> disabled = in.bool();
+                case 800 -> onDependents = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -5117,6 +5156,11 @@ public final class Wire {
         public String user() { return user == null ? "" : user; }
         public UserRemoveRequest user(String value) { user = value; return this; }
 
+        Long onDependents;
+        /** What becomes of the user's dependents: 1 keep them, 2 remove them. */
+        public OnDependents onDependents() { return OnDependents.of(onDependents == null ? 0 : onDependents); }
+        public UserRemoveRequest onDependents(OnDependents value) { onDependents = value.number(); return this; }
+
         @Override public int operation() { return 71; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5125,13 +5169,15 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {user});
+            out.begin(new Object[] {user, onDependents});
             out.text(172, user);
+            out.unsigned(800, onDependents);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 172 -> user = in.text();
+                case 800 -> onDependents = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -5311,6 +5357,11 @@ public final class Wire {
         public long rights() { return rights == null ? 0 : rights; }
         public GrantSetRequest rights(long value) { rights = value; return this; }
 
+        Long onDependents;
+        /** What becomes of the dependents of a permission that is taken away: 1 keep them, 2 remove them. */
+        public OnDependents onDependents() { return OnDependents.of(onDependents == null ? 0 : onDependents); }
+        public GrantSetRequest onDependents(OnDependents value) { onDependents = value.number(); return this; }
+
         @Override public int operation() { return 76; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5319,10 +5370,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {user, scope, rights});
+            out.begin(new Object[] {user, scope, rights, onDependents});
             out.text(172, user);
             out.text(182, scope);
             out.unsigned(183, rights);
+            out.unsigned(800, onDependents);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5330,6 +5382,7 @@ public final class Wire {
                 case 172 -> user = in.text();
                 case 182 -> scope = in.text();
                 case 183 -> rights = in.unsigned();
+                case 800 -> onDependents = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -5418,9 +5471,14 @@ public final class Wire {
         public GrantDependentsRequest user(String value) { user = value; return this; }
 
         String scope;
-        /** The scope of the grant that was revoked or reduced. */
+        /** The scope of the grant that is revoked or reduced. */
         public String scope() { return scope == null ? "" : scope; }
         public GrantDependentsRequest scope(String value) { scope = value; return this; }
+
+        Long rights;
+        /** Answer as if the grant on scope had these permissions; absent = as it is. */
+        public long rights() { return rights == null ? 0 : rights; }
+        public GrantDependentsRequest rights(long value) { rights = value; return this; }
 
         @Override public int operation() { return 79; }
         @Override public GrantDependentsReply newReply() { return new GrantDependentsReply(); }
@@ -5430,15 +5488,17 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {user, scope});
+            out.begin(new Object[] {user, scope, rights});
             out.text(172, user);
             out.text(182, scope);
+            out.unsigned(183, rights);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 172 -> user = in.text();
                 case 182 -> scope = in.text();
+                case 183 -> rights = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -11544,12 +11604,12 @@ public final class Wire {
     /** The protocol's record dependent. */
     public static final class Dependent extends Fields {
         Long kind;
-        /** 1 subscription, 2 dead-letter target, 3 redrive, 4 push target. */
+        /** 1 subscription, 2 dead-letter target, 3 redrive, 4 push target, 5 default user. */
         public DependentKind kind() { return DependentKind.of(kind == null ? 0 : kind); }
         public Dependent kind(DependentKind value) { kind = value.number(); return this; }
 
         String source;
-        /** The topic or queue that the messages come from. */
+        /** The topic or queue that the messages come from; empty for the default user. */
         public String source() { return source == null ? "" : source; }
         public Dependent source(String value) { source = value; return this; }
 
