@@ -4,7 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-const char *dependent_describe(const struct op_dependent *d, char out[DEPENDENT_TEXT_BYTES])
+const char *dependent_describe(const struct op_dependent *d,
+                               char out[DEPENDENT_TEXT_BYTES])
 {
     const int source_len = (int)d->source.len;
     const int target_len = (int)d->target.len;
@@ -13,16 +14,19 @@ const char *dependent_describe(const struct op_dependent *d, char out[DEPENDENT_
 
     switch (d->kind) {
     case DEPENDENT_SUBSCRIPTION:
-        (void)snprintf(out, DEPENDENT_TEXT_BYTES, "subscription of queue %.*s to topic %.*s",
-                       target_len, target, source_len, source);
+        (void)snprintf(out, DEPENDENT_TEXT_BYTES,
+                       "subscription of queue %.*s to topic %.*s", target_len, target,
+                       source_len, source);
         break;
     case DEPENDENT_DEAD_LETTER:
-        (void)snprintf(out, DEPENDENT_TEXT_BYTES, "dead-letter target %.*s of queue %.*s",
-                       target_len, target, source_len, source);
+        (void)snprintf(out, DEPENDENT_TEXT_BYTES,
+                       "dead-letter target %.*s of queue %.*s", target_len, target,
+                       source_len, source);
         break;
     case DEPENDENT_REDRIVE:
-        (void)snprintf(out, DEPENDENT_TEXT_BYTES, "redrive %" PRIu64 " from %.*s to %.*s",
-                       d->redrive, source_len, source, target_len, target);
+        (void)snprintf(out, DEPENDENT_TEXT_BYTES,
+                       "redrive %" PRIu64 " from %.*s to %.*s", d->redrive, source_len,
+                       source, target_len, target);
         break;
     case DEPENDENT_PUSH_TARGET:
         (void)snprintf(out, DEPENDENT_TEXT_BYTES, "push target %.*s of queue %.*s",
@@ -44,16 +48,19 @@ struct op_grant_dependents dependent_query(const struct op_request *change)
                                             .has_rights = true,
                                             .rights = change->grant_set.rights};
     }
-    return (struct op_grant_dependents){
-        .user = change->op == OP_USER_SET ? change->user_set.user : change->user_remove.user};
+    return (struct op_grant_dependents){.user = change->op == OP_USER_SET
+                                                    ? change->user_set.user
+                                                    : change->user_remove.user};
 }
 
-void dependent_narrow(const struct op_request *change, struct op_grant_dependents_reply *list)
+void dependent_narrow(const struct op_request *change,
+                      struct op_grant_dependents_reply *list)
 {
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < list->count; i++) {
-        if (change->op != OP_USER_SET || list->dependents[i].kind != DEPENDENT_DEFAULT_USER) {
+        if (change->op != OP_USER_SET ||
+            list->dependents[i].kind != DEPENDENT_DEFAULT_USER) {
             list->dependents[kept++] = list->dependents[i];
         }
     }

@@ -12,7 +12,8 @@
 #define DEPENDENT_TEXT_BYTES (2 * LIMIT_QUEUE_NAME + 64)
 
 /* Such as "subscription of queue mail to topic news". Returns `out`. */
-const char *dependent_describe(const struct op_dependent *d, char out[DEPENDENT_TEXT_BYTES]);
+const char *dependent_describe(const struct op_dependent *d,
+                               char out[DEPENDENT_TEXT_BYTES]);
 
 /* The GRANT_DEPENDENTS that lists the dependents of a USER_SET, USER_REMOVE or GRANT_SET. It
  * borrows the names. */
@@ -20,6 +21,7 @@ struct op_grant_dependents dependent_query(const struct op_request *change);
 
 /* Remove the entries from that query's reply that do not concern the change. A disabled user's person
  * gets no default user. */
-void dependent_narrow(const struct op_request *change, struct op_grant_dependents_reply *list);
+void dependent_narrow(const struct op_request *change,
+                      struct op_grant_dependents_reply *list);
 
 #endif

@@ -11,7 +11,7 @@
 #include "proto/sign_in_secret.h"
 
 #define PROXY_KEY_NAME   PROXY_LOGIN_TOKEN
-#define PROXY_KEY_PREFIX "proxy."      /* of its secret */
+#define PROXY_KEY_PREFIX "proxy." /* of its secret */
 #define PROXY_KEY_BYTES  (sizeof PROXY_KEY_PREFIX - 1 + ACCESS_KEY_SECRET_BYTES)
 
 void proxy_key_derive(const char *key_secret, const char *user,

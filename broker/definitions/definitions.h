@@ -229,8 +229,8 @@ void object_needs(struct definitions *d, const struct object *o, uint32_t right,
 
 /* Report each dependent as a problem, after the nodes have rejected this request for them. It
  * borrows the fields. */
-void user_report_dependents(struct definitions *d, const struct object *o, enum op_code op,
-                            json_t *fields);
+void user_report_dependents(struct definitions *d, const struct object *o,
+                            enum op_code op, json_t *fields);
 
 /* ---- calls (remote.c); after a failure d->error says why ---- */
 

@@ -83,11 +83,13 @@ static bool list_dependents(struct definitions *d, const struct op_request *chan
                             struct op_reply *reply)
 {
     const struct op_grant_dependents query = dependent_query(change);
-    json_t *fields = json_pack("{s:s%}", "user", query.user.data, (size_t)query.user.len);
+    json_t *fields =
+        json_pack("{s:s%}", "user", query.user.data, (size_t)query.user.len);
 
     if (query.has_rights) {
-        json_object_set_new(fields, "scope",
-                            json_stringn((const char *)query.scope.data, query.scope.len));
+        json_object_set_new(
+            fields, "scope",
+            json_stringn((const char *)query.scope.data, query.scope.len));
         json_object_set_new(fields, "rights", json_integer(query.rights));
     }
     if (!remote_ask(d, OP_GRANT_DEPENDENTS, fields, &d->arena, reply)) {
@@ -97,8 +99,8 @@ static bool list_dependents(struct definitions *d, const struct op_request *chan
     return true;
 }
 
-void user_report_dependents(struct definitions *d, const struct object *o, enum op_code op,
-                            json_t *fields)
+void user_report_dependents(struct definitions *d, const struct object *o,
+                            enum op_code op, json_t *fields)
 {
     const struct hf_error rejection = d->error;
     char text[DEPENDENT_TEXT_BYTES];
@@ -109,8 +111,9 @@ void user_report_dependents(struct definitions *d, const struct object *o, enum 
     if (object_check(d, o, op, json_incref(fields), &change) &&
         list_dependents(d, &change, &reply)) {
         for (uint32_t i = 0; i < reply.grant_dependents.count; i++) {
-            object_problem(d, o, NULL, "still active: %s",
-                           dependent_describe(&reply.grant_dependents.dependents[i], text));
+            object_problem(
+                d, o, NULL, "still active: %s",
+                dependent_describe(&reply.grant_dependents.dependents[i], text));
         }
     }
     d->error = rejection;
@@ -128,9 +131,11 @@ static void add_with_choice(struct definitions *d, struct change *c, enum op_cod
 
 /* A disable that has failed for its push targets has still disabled the user. So these count as a
  * difference, or the next run would succeed without a choice. */
-static void note_push_targets(struct definitions *d, const struct object *o, json_t *have)
+static void note_push_targets(struct definitions *d, const struct object *o,
+                              json_t *have)
 {
-    const struct op_request disable = {.op = OP_USER_SET, .user_set.user = slice_text(o->id)};
+    const struct op_request disable = {.op = OP_USER_SET,
+                                       .user_set.user = slice_text(o->id)};
     struct op_reply reply;
 
     if (d->level < LEVEL_DEPENDENTS || d->keep_existing ||
@@ -140,7 +145,8 @@ static void note_push_targets(struct definitions *d, const struct object *o, jso
     if (!list_dependents(d, &disable, &reply)) {
         object_problem(d, o, NULL, "%s", d->error.sentence);
     } else if (reply.grant_dependents.count > 0) {
-        json_object_set_new(have, "push_targets", json_integer(reply.grant_dependents.count));
+        json_object_set_new(have, "push_targets",
+                            json_integer(reply.grant_dependents.count));
     }
 }
 
@@ -154,7 +160,8 @@ static json_t *wanted_user(struct definitions *d, const struct object *o)
 
     if (is_disabled(have) && is_disabled(o->entry)) {
         note_push_targets(d, o, have);
-    } else if (is_disabled(have) && !json_is_false(json_object_get(o->entry, "disabled"))) {
+    } else if (is_disabled(have) &&
+               !json_is_false(json_object_get(o->entry, "disabled"))) {
         json_object_set_new(want, "disabled", json_true());
     }
     return want;
@@ -314,9 +321,10 @@ static void plan_grant(struct definitions *d, struct change *c)
     c->rank = c->before == NULL ? 0 : c->after != NULL ? 1 : 2;
     (loses_a_right(c) ? add_with_choice : change_add)(
         d, c, OP_GRANT_SET,
-        c->after != NULL ? grant_fields(user, c->after)
-                         : json_pack("{s:s, s:s, s:i}", "user", user, "scope",
-                                     definitions_text(c->before, "scope"), "rights", 0));
+        c->after != NULL
+            ? grant_fields(user, c->after)
+            : json_pack("{s:s, s:s, s:i}", "user", user, "scope",
+                        definitions_text(c->before, "scope"), "rights", 0));
 }
 
 const struct kind kind_grant = {

@@ -133,9 +133,10 @@ static void print_change(struct definitions *d, const struct change *c)
     const char *name;
     json_t *field;
 
-    format_print(stdout, "%c %s %s%s\n", "+~-"[action_of(c)], c -> object.kind->name,
-                 c->object.id,
-                 json_array_size(c->requests) == 0 && c->after != NULL ? " (by a policy)" : "");
+    format_print(
+        stdout, "%c %s %s%s\n", "+~-"[action_of(c)], c -> object.kind->name,
+        c->object.id,
+        json_array_size(c->requests) == 0 && c->after != NULL ? " (by a policy)" : "");
     json_object_foreach(fields, name, field)
     {
         format_print(stdout, "    %s: ", name);
@@ -258,10 +259,11 @@ static int report_dependents(struct definitions *d, size_t done)
 {
     (void)fflush(stdout); /* keeps the order on a terminal */
     list_problems(d);
-    return tool_failed(d->ctx,
-                       arena_print(&d->arena, "made %zu of %zu changes, but a user keeps access",
-                                   done, d->change_count),
-                       "apply the file again with --remove-dependents or --keep-dependents");
+    return tool_failed(
+        d->ctx,
+        arena_print(&d->arena, "made %zu of %zu changes, but a user keeps access", done,
+                    d->change_count),
+        "apply the file again with --remove-dependents or --keep-dependents");
 }
 
 static int carry_out(struct tool *t, struct definitions *d)

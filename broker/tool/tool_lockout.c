@@ -11,7 +11,8 @@ bool tool_flag_on_dependents(struct tool *t, unsigned *choice)
     const bool removes = tool_flag(t, "remove-dependents") != NULL;
 
     if (keeps && removes) {
-        (void)tool_usage(t, "--keep-dependents and --remove-dependents cannot be used together");
+        (void)tool_usage(
+            t, "--keep-dependents and --remove-dependents cannot be used together");
         return false;
     }
     *choice = keeps ? HF_KEEP_DEPENDENTS : removes ? HF_REMOVE_DEPENDENTS : 0;
@@ -20,7 +21,8 @@ bool tool_flag_on_dependents(struct tool *t, unsigned *choice)
 
 /* Gives the dependents of the change, or NULL. They are only shown, so a failure must not keep the
  * change from being made. */
-static struct client_answer *list_dependents(struct tool *t, const struct op_request *change)
+static struct client_answer *list_dependents(struct tool *t,
+                                             const struct op_request *change)
 {
     struct client_call *call = client_call_new(OP_GRANT_DEPENDENTS);
     struct client_answer *answer = NULL;
@@ -39,16 +41,17 @@ static struct client_answer *list_dependents(struct tool *t, const struct op_req
 
 static json_t *json_of(const struct op_dependent *d, bool removed)
 {
-    static const char *const kinds[] = {"subscription", "dead_letter", "redrive", "push_target",
-                                        "default_user"};
+    static const char *const kinds[] = {"subscription", "dead_letter", "redrive",
+                                        "push_target", "default_user"};
     const bool is_known = d->kind >= 1 && d->kind <= sizeof kinds / sizeof kinds[0];
 
-    return json_pack("{s:s, s:s%, s:s%, s:o*, s:b}", "kind", is_known ? kinds[d->kind - 1] : "other",
-                     "source", d->source.len > 0 ? (const char *)d->source.data : "",
-                     (size_t)d->source.len, "target",
-                     d->target.len > 0 ? (const char *)d->target.data : "", (size_t)d->target.len,
-                     "redrive", d->redrive != 0 ? json_integer((json_int_t)d->redrive) : NULL,
-                     "removed", removed);
+    return json_pack(
+        "{s:s, s:s%, s:s%, s:o*, s:b}", "kind", is_known ? kinds[d->kind - 1] : "other",
+        "source", d->source.len > 0 ? (const char *)d->source.data : "",
+        (size_t)d->source.len, "target",
+        d->target.len > 0 ? (const char *)d->target.data : "", (size_t)d->target.len,
+        "redrive", d->redrive != 0 ? json_integer((json_int_t)d->redrive) : NULL,
+        "removed", removed);
 }
 
 /* `what` is NULL if the change was rejected. */
@@ -64,15 +67,16 @@ static void show(const struct tool *t, const char *what,
         for (uint32_t i = 0; i < list->count; i++) {
             (void)json_array_append_new(items, json_of(&list->dependents[i], removed));
         }
-        tool_print(json_pack("{s:s, s:s*, s:o*}", "user", t->words[0], "done", what, "dependents",
-                             items));
+        tool_print(json_pack("{s:s, s:s*, s:o*}", "user", t->words[0], "done", what,
+                             "dependents", items));
         return;
     }
     if (what != NULL) {
         printf("%s %s\n", t->words[0], what);
     }
     for (uint32_t i = 0; i < list->count; i++) {
-        format_print(stdout, "  %s: %s\n", state, dependent_describe(&list->dependents[i], text));
+        format_print(stdout, "  %s: %s\n", state,
+                     dependent_describe(&list->dependents[i], text));
     }
     if (list->more) {
         printf("  %s: further ones, which are not listed\n", state);
@@ -88,11 +92,12 @@ static int send_change(struct tool *t, const struct op_request *change, unsigned
     if (change->op == OP_USER_REMOVE) {
         return hf_user_remove_with(tool_client(t), t->words[0], choice, error);
     }
-    return hf_grant_set_with(tool_client(t), t->words[0], t->words[1], change->grant_set.rights,
-                             choice, error);
+    return hf_grant_set_with(tool_client(t), t->words[0], t->words[1],
+                             change->grant_set.rights, choice, error);
 }
 
-static int refuse(struct tool *t, const struct op_request *change, const struct hf_error *error)
+static int refuse(struct tool *t, const struct op_request *change,
+                  const struct hf_error *error)
 {
     struct client_answer *left = list_dependents(t, change);
     int rc;
@@ -103,7 +108,9 @@ static int refuse(struct tool *t, const struct op_request *change, const struct 
     }
     client_answer_free(left);
     rc = tool_refused(t, t->words[0], error);
-    (void)fputs("The flags for that choice are --keep-dependents and --remove-dependents.\n", stderr);
+    (void)fputs(
+        "The flags for that choice are --keep-dependents and --remove-dependents.\n",
+        stderr);
     return rc;
 }
 
@@ -136,15 +143,18 @@ static int run(struct tool *t, const struct op_request *change, const char *what
 
 int tool_lockout_disable(struct tool *t, const char *what)
 {
-    return run(t, &(struct op_request){.op = OP_USER_SET, .user_set.user = slice_text(t->words[0])},
+    return run(t,
+               &(struct op_request){.op = OP_USER_SET,
+                                    .user_set.user = slice_text(t->words[0])},
                what);
 }
 
 int tool_lockout_delete(struct tool *t, const char *what)
 {
-    return run(
-        t, &(struct op_request){.op = OP_USER_REMOVE, .user_remove.user = slice_text(t->words[0])},
-        what);
+    return run(t,
+               &(struct op_request){.op = OP_USER_REMOVE,
+                                    .user_remove.user = slice_text(t->words[0])},
+               what);
 }
 
 int tool_lockout_grant(struct tool *t, unsigned rights, const char *what)

@@ -80,7 +80,8 @@ static void interrupt(struct lockout *l, int status)
 static void refuse_dependents(struct lockout *l, const struct op_dependent *first,
                               uint32_t others, const char *advice)
 {
-    struct op_reply reply = reply_begin(l->request.dispatch, l->request.id, l->request.op);
+    struct op_reply reply =
+        reply_begin(l->request.dispatch, l->request.id, l->request.op);
     char name[DEPENDENT_TEXT_BYTES];
     char more[48] = "";
     char text[2 * DEPENDENT_TEXT_BYTES];
@@ -91,7 +92,8 @@ static void refuse_dependents(struct lockout *l, const struct op_dependent *firs
     }
     (void)snprintf(text, sizeof text, "user %.*s %s access through the %s%s: %s",
                    (int)l->query.user.len, (const char *)l->query.user.data,
-                   is_disable(l) ? "is disabled, but keeps" : "is unchanged, because it would keep",
+                   is_disable(l) ? "is disabled, but keeps"
+                                 : "is unchanged, because it would keep",
                    dependent_describe(first, name), more, advice);
     reply.error.message = slice_text(text);
     reply.error.element = slice_text("on_dependents");
@@ -102,13 +104,14 @@ static void refuse_dependents(struct lockout *l, const struct op_dependent *firs
 
 /* ---- commands ---- */
 
-static int propose(struct lockout *l, const struct op_request *request, struct slice fields,
-                   raftlog_done_fn done)
+static int propose(struct lockout *l, const struct op_request *request,
+                   struct slice fields, raftlog_done_fn done)
 {
     struct dispatch *d = l->request.dispatch;
     struct command command = command_of(d, l->request.session, request->op, fields);
 
-    command.connection = 0; /* It must overtake nothing (raftlog/node/apply/delayed.h). */
+    command.connection =
+        0; /* It must overtake nothing (raftlog/node/apply/delayed.h). */
     command.records = machine_records(raftlog_machine(d->log), request);
     command.target = access_target(request);
     return raftlog_propose(d->log, &command, done, l);
@@ -125,7 +128,8 @@ static void on_changed(void *ctx, int status, const struct op_reply *outcome)
         return;
     }
     l->outcome = *outcome;
-    if (outcome->error.status == HF_OK && is_disable(l) && l->choice != ON_DEPENDENTS_KEEP) {
+    if (outcome->error.status == HF_OK && is_disable(l) &&
+        l->choice != ON_DEPENDENTS_KEEP) {
         begin_search(l);
     } else {
         answer(l);
@@ -154,8 +158,8 @@ static void on_caught_up(void *ctx, int status, const struct op_reply *outcome)
 static void catch_up(struct lockout *l)
 {
     static const uint8_t no_fields = 0x80;
-    const int rc =
-        propose(l, &(struct op_request){.op = OP_NOOP}, slice_of(&no_fields, 1), on_caught_up);
+    const int rc = propose(l, &(struct op_request){.op = OP_NOOP},
+                           slice_of(&no_fields, 1), on_caught_up);
 
     if (rc != HF_OK) {
         interrupt(l, rc);
@@ -172,19 +176,22 @@ static struct op_request removal_of(const struct op_dependent *d)
 
     switch (d->kind) {
     case DEPENDENT_SUBSCRIPTION:
-        return (struct op_request){.op = OP_TOPIC_UNSUBSCRIBE,
-                                   .topic_unsubscribe = {.topic = d->source, .queue = d->target}};
+        return (struct op_request){
+            .op = OP_TOPIC_UNSUBSCRIBE,
+            .topic_unsubscribe = {.topic = d->source, .queue = d->target}};
     case DEPENDENT_DEAD_LETTER:
         return (struct op_request){
             .op = OP_QUEUE_SET,
-            .queue_set = {.queue = d->source, .attributes = slice_text(no_dead_letter)}};
+            .queue_set = {.queue = d->source,
+                          .attributes = slice_text(no_dead_letter)}};
     case DEPENDENT_REDRIVE:
         return (struct op_request){
             .op = OP_REDRIVE_CONTROL,
             .redrive_control = {.redrive = d->redrive, .kind = REDRIVE_CANCEL}};
     default:
         CHECK(d->kind == DEPENDENT_PUSH_TARGET);
-        return (struct op_request){.op = OP_PUSH_REMOVE, .push_remove.queue = d->source};
+        return (struct op_request){.op = OP_PUSH_REMOVE,
+                                   .push_remove.queue = d->source};
     }
 }
 
@@ -252,12 +259,13 @@ static void remove_next(struct turn_waiter *w)
 static void refuse_unremovable(struct lockout *l, const struct op_dependent *dependent)
 {
     const struct op_request removal = removal_of(dependent);
-    struct op_error error = {.message = slice_text("it is set up again, or a policy sets it")};
+    struct op_error error = {.message =
+                                 slice_text("it is set up again, or a policy sets it")};
     char advice[DEPENDENT_TEXT_BYTES];
 
     (void)machine_check(raftlog_machine(l->request.dispatch->log), &removal, &error);
-    (void)snprintf(advice, sizeof advice, "it cannot be removed (%.*s)", (int)error.message.len,
-                   (const char *)error.message.data);
+    (void)snprintf(advice, sizeof advice, "it cannot be removed (%.*s)",
+                   (int)error.message.len, (const char *)error.message.data);
     refuse_dependents(l, dependent, 0, advice);
 }
 
@@ -271,9 +279,10 @@ static void decide(struct lockout *l)
     if (list->count == 0) {
         (is_disable(l) ? answer : propose_change)(l);
     } else if (list->dependents[list->count - 1].kind == DEPENDENT_DEFAULT_USER) {
-        refuse_dependents(l, &list->dependents[list->count - 1], list->count - 1,
-                          "disable the user, or remove the person at the provider and then "
-                          "keep the dependents");
+        refuse_dependents(
+            l, &list->dependents[list->count - 1], list->count - 1,
+            "disable the user, or remove the person at the provider and then "
+            "keep the dependents");
     } else if (l->choice != ON_DEPENDENTS_REMOVE) {
         refuse_dependents(l, &list->dependents[0], list->count - 1,
                           "choose to keep or to remove the dependents");
@@ -297,9 +306,10 @@ static void search_on(struct turn_waiter *w)
         return;
     }
     m = raftlog_machine(l->request.dispatch->log);
-    scope = activity_begin(
-        m, &(struct op_request){.op = OP_GRANT_DEPENDENTS, .grant_dependents = l->query});
-    done = machine_grant_dependents_step(m, &l->query, &l->search, &l->arena, &l->found);
+    scope = activity_begin(m, &(struct op_request){.op = OP_GRANT_DEPENDENTS,
+                                                   .grant_dependents = l->query});
+    done =
+        machine_grant_dependents_step(m, &l->query, &l->search, &l->arena, &l->found);
     activity_end(m, &scope);
     if (!done) {
         wait_for_turn(l, search_on);
@@ -323,10 +333,10 @@ static void begin_search(struct lockout *l)
 
 enum on_dependents lockout_take_choice(struct op_request *request)
 {
-    enum on_dependents *field = request->op == OP_USER_SET ? &request->user_set.on_dependents
-                                : request->op == OP_USER_REMOVE
-                                    ? &request->user_remove.on_dependents
-                                    : &request->grant_set.on_dependents;
+    enum on_dependents *field =
+        request->op == OP_USER_SET      ? &request->user_set.on_dependents
+        : request->op == OP_USER_REMOVE ? &request->user_remove.on_dependents
+                                        : &request->grant_set.on_dependents;
     const enum on_dependents choice = *field;
 
     *field = 0;
@@ -362,7 +372,8 @@ static struct lockout *lockout_new(struct dispatch *d, const struct op_request *
     memset(l, 0, sizeof *l);
     l->fields = slice_of(memcpy(l->bytes, fields.data, fields.len), fields.len);
     /* These requests have no lists, so nothing stays in the arena. */
-    if (op_decode_fields(l->fields, request->op, &d->arena, &l->change, &error) != HF_OK) {
+    if (op_decode_fields(l->fields, request->op, &d->arena, &l->change, &error) !=
+        HF_OK) {
         free(l);
         return NULL;
     }
@@ -393,7 +404,8 @@ bool lockout_begin(struct dispatch *d, struct dispatch_session *s,
         session_refuse(d, s, request, HF_E_MEMORY_LOW, NULL, start_ns);
         return true;
     }
-    l->choice = choice == 0 && machine_level(m) < LEVEL_DEPENDENTS ? ON_DEPENDENTS_KEEP : choice;
+    l->choice = choice == 0 && machine_level(m) < LEVEL_DEPENDENTS ? ON_DEPENDENTS_KEEP
+                                                                   : choice;
     request_begin(d, s, &l->request, request->id, request->op, start_ns);
     s->in_doubt++; /* The connection's next request must follow the change in the log. */
     DL_APPEND(d->lockouts, l);
@@ -407,7 +419,8 @@ int lockout_check_caller(const struct dispatch *d, const struct dispatch_session
     for (const struct lockout *l = d->lockouts; l != NULL; l = l->next) {
         if (s->auth.known && slice_equal(l->query.user, slice_text(s->auth.user)) &&
             audit_covers(request)) {
-            error->message = slice_text("the permissions of this user are being changed: try again");
+            error->message =
+                slice_text("the permissions of this user are being changed: try again");
             return HF_E_CONFLICT;
         }
     }

@@ -329,7 +329,8 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         (void)session_send(d, s, &reply, start_ns);
         return;
     }
-    if (lockout_has_choice(request->op) && begins_lockout(d, s, request, &fields, start_ns)) {
+    if (lockout_has_choice(request->op) &&
+        begins_lockout(d, s, request, &fields, start_ns)) {
         return;
     }
     records = machine_records(raftlog_machine(d->log), request);

@@ -45,13 +45,14 @@ static uint32_t rights_left(const struct search *s, struct slice name)
     if (op->scope.data == NULL) {
         return 0;
     }
-    return machine_rights_implied(op->has_rights && in_scope(s, name)
-                                      ? user_rights_without(s->m, op->user, name, op->scope) |
-                                            op->rights
-                                      : machine_rights(s->m, op->user, name, false));
+    return machine_rights_implied(
+        op->has_rights && in_scope(s, name)
+            ? user_rights_without(s->m, op->user, name, op->scope) | op->rights
+            : machine_rights(s->m, op->user, name, false));
 }
 
-static bool has_own_push_target(const struct search *s, struct slice queue, struct target *t)
+static bool has_own_push_target(const struct search *s, struct slice queue,
+                                struct target *t)
 {
     const struct queue *q = queue_find(&s->m->queues, queue);
 
@@ -67,7 +68,8 @@ static bool reads_from_scope(const struct search *s, const struct op_dependent *
     struct target t;
 
     return (rights_left(s, d->target) & lost) != 0 ||
-           (lost != 0 && !in_scope(s, d->target) && has_own_push_target(s, d->target, &t));
+           (lost != 0 && !in_scope(s, d->target) &&
+            has_own_push_target(s, d->target, &t));
 }
 
 /* Publishers need no permission on a topic's subscribers, so `send` on the source does not count. */
@@ -83,7 +85,8 @@ static bool depends(const struct search *s, const struct op_dependent *d)
         return true;
     }
     if (d->kind == DEPENDENT_PUSH_TARGET) {
-        return in_scope(s, d->source) && (rights_left(s, d->source) & RIGHT_MANAGE) == 0;
+        return in_scope(s, d->source) &&
+               (rights_left(s, d->source) & RIGHT_MANAGE) == 0;
     }
     return d->target.len > 0 && ((in_scope(s, d->source) && reads_from_scope(s, d)) ||
                                  (in_scope(s, d->target) && sends_into_scope(s, d)));
@@ -186,7 +189,8 @@ static bool has_proxy_login(const struct search *s, struct slice user)
     uint8_t key[USER_KEY_MAX];
     struct user_token token;
 
-    return user_token_find(s->m, user_key(key, user, slice_text(PROXY_LOGIN_TOKEN)), &token);
+    return user_token_find(s->m, user_key(key, user, slice_text(PROXY_LOGIN_TOKEN)),
+                           &token);
 }
 
 static bool is_address(struct slice user)
@@ -210,9 +214,10 @@ static void consider_user(const struct search *s, struct slice name)
     const struct op_grant_dependents_reply *list = &s->reply->grant_dependents;
     struct user user;
 
-    if ((list->count == 0 || list->dependents[list->count - 1].kind != DEPENDENT_DEFAULT_USER) &&
-        !is_address(name) && !slice_equal(name, s->op->user) && user_find(s->m, name, &user) &&
-        has_proxy_login(s, name)) {
+    if ((list->count == 0 ||
+         list->dependents[list->count - 1].kind != DEPENDENT_DEFAULT_USER) &&
+        !is_address(name) && !slice_equal(name, s->op->user) &&
+        user_find(s->m, name, &user) && has_proxy_login(s, name)) {
         consider(s, (struct op_dependent){.kind = DEPENDENT_DEFAULT_USER});
     }
 }
@@ -284,7 +289,8 @@ static bool step(const struct search *s, struct machine_dependents_search *searc
     case QUEUES:
         return walk(s, search, TREE_QNAME, consider_queue);
     default:
-        return has_scope || !may_be_a_persons(s) || walk(s, search, TREE_USER, consider_user);
+        return has_scope || !may_be_a_persons(s) ||
+               walk(s, search, TREE_USER, consider_user);
     }
 }
 

@@ -28,7 +28,8 @@ static uint32_t common_len(struct slice a, struct slice b)
 }
 
 /* Keep the first `at` bytes of the key, add `c`, and continue in upper case, which sorts first. */
-static void spell(struct slice name, struct slice key, uint32_t at, uint8_t c, uint8_t *out)
+static void spell(struct slice name, struct slice key, uint32_t at, uint8_t c,
+                  uint8_t *out)
 {
     for (uint32_t i = 0; i < name.len; i++) {
         out[i] = i < at ? key.data[i] : i == at ? c : upper(name.data[i]);
@@ -41,7 +42,8 @@ static bool next_spelling(struct slice name, struct slice key, uint8_t *out)
     for (uint32_t end = MIN(common_len(name, key) + 1, name.len); end > 0; end--) {
         const uint32_t at = end - 1;
         const uint8_t passed = at < key.len ? key.data[at] : 0;
-        const uint8_t c = upper(name.data[at]) > passed ? upper(name.data[at]) : lower(name.data[at]);
+        const uint8_t c =
+            upper(name.data[at]) > passed ? upper(name.data[at]) : lower(name.data[at]);
 
         if (c > passed) {
             spell(name, key, at, c, out);
@@ -58,8 +60,9 @@ void namesake_each(struct machine *m, struct slice name, namesake_fn visit, void
     struct slice value;
     struct user user;
 
-    while (name.len <= LIMIT_USER && next_spelling(name, key, spelling) &&
-           store_seek(m->store, TREE_USER, slice_of(spelling, name.len), &key, &value)) {
+    while (
+        name.len <= LIMIT_USER && next_spelling(name, key, spelling) &&
+        store_seek(m->store, TREE_USER, slice_of(spelling, name.len), &key, &value)) {
         if (key.len != name.len || common_len(name, key) != name.len) {
             continue;
         }

@@ -25,7 +25,12 @@ struct proxy_login_config {
 };
 
 /* The users that a person may act as, in the order in which they are tried. */
-enum proxy_choice { PROXY_OWN_USER, PROXY_LOWER_CASE_USER, PROXY_DEFAULT_USER, PROXY_CHOICES };
+enum proxy_choice {
+    PROXY_OWN_USER,
+    PROXY_LOWER_CASE_USER,
+    PROXY_DEFAULT_USER,
+    PROXY_CHOICES
+};
 
 struct proxy_login {
     char user[LIMIT_USER + 1];

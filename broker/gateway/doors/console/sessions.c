@@ -102,7 +102,8 @@ static void bind_to_person(const struct sessions *s, const char *person, char *c
     secret_hmac(slice_text(s->proxy_secret), slice_text(person), key);
     secret_hmac(slice_of(key, sizeof key), slice_text(cookie), hash);
     (void)encoding_to_hex(slice_of(hash, SIGN_IN_RANDOM_DIGITS / 2), digits);
-    memcpy(cookie + (is_stored ? strlen(SIGN_IN_PREFIX) : 0), digits, SIGN_IN_RANDOM_DIGITS);
+    memcpy(cookie + (is_stored ? strlen(SIGN_IN_PREFIX) : 0), digits,
+           SIGN_IN_RANDOM_DIGITS);
 }
 
 bool console_session_draw(const struct sessions *s, const struct http_request *http,
@@ -172,7 +173,8 @@ static void search_header(void *ctx, const char *name, const char *at)
             if (len < sizeof cookie) {
                 memcpy(cookie, at, len);
                 bind_to_person(search->sessions, search->person, cookie);
-                search->found = read_cookie(search->sessions, slice_text(cookie), search->out);
+                search->found =
+                    read_cookie(search->sessions, slice_text(cookie), search->out);
             }
         }
     }

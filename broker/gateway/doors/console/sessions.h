@@ -30,8 +30,8 @@ struct sessions {
 struct session {
     char cookie[SIGN_IN_SECRET_BYTES];
     char browser_cookie[SIGN_IN_SECRET_BYTES]; /* only after console_session_draw */
-    char user[LIMIT_USER + 1];       /* "": the cluster has no logins */
-    char login[SESSION_LOGIN_BYTES]; /* for logins_find */
+    char user[LIMIT_USER + 1];                 /* "": the cluster has no logins */
+    char login[SESSION_LOGIN_BYTES];           /* for logins_find */
     bool local;
 };
 

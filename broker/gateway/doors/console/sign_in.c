@@ -264,7 +264,9 @@ static void begin_session(struct signing *s, int status, struct slice why)
                          (status == HF_E_AUTH_FAILED) - s->counted, clock_mono_ms());
     if (status != HF_OK) {
         end_sign_in(s, status, why);
-    } else if (hash_credential(s) && console_session_draw(&s->all->sessions, s->call->http, &s->session, false)) {
+    } else if (hash_credential(s) &&
+               console_session_draw(&s->all->sessions, s->call->http, &s->session,
+                                    false)) {
         set_sign_in(s, slice_of(s->credential_hash, sizeof s->credential_hash),
                     LIMIT_SIGN_IN_MS, on_stored);
     } else {

@@ -35,6 +35,30 @@ exports.tokens_and_keys_work_until_they_are_taken_away = async (reader) => {
   await reader.sees("bob", "main", false);
 };
 
+exports.ending_access_asks_about_dependents = async (reader) => {
+  const [source, own] = ["leaving/source", "leaving/own"];
+  await reader.open("users");
+  await reader.does("Create user", { user: "pat" }, "Created pat");
+  await reader.does("Grant permissions", { scope: source, manage: true }, "are set");
+  await call("grant-set", { user: "pat", scope: own, rights: 4 });
+  const token = await secret(reader, "Create token", "laptop");
+  await call("queue-create", { queue: own }, token);
+  await call("queue-create", { queue: source, attributes: { dead_letter: own } }, token);
+  await call("push-set", { queue: own, attributes: { url: "http://127.0.0.1:9/pat" } }, token);
+  await reader.does(["Change", source], { manage: false }, `dead-letter target ${own} of ${source}`, "dialog");
+  await reader.answer({}, "Choose to keep or to remove", "dialog");
+  await reader.answer({ choice: "remove" }, "are set");
+  await reader.does("Disable", {}, "push target http://127.0.0.1:9/pat", "dialog");
+  await assert.rejects(call("peek", { queue: own }, token), /AuthFailed/);
+  await reader.answer({ choice: "keep" }, "Disabled pat");
+  await reader.does("Delete", { confirmed: "pat" }, "Nothing was changed", "dialog");
+  await reader.answer({ choice: "remove" }, "Deleted pat");
+  assert.ok(!(await call("push-list", {})).targets?.some(({ queue }) => queue === own));
+  for (const queue of [own, source]) {
+    await call("queue-delete", { queue }); // This would fail if `own` were still a dead-letter target.
+  }
+};
+
 exports.the_schedule_permission_offers_only_its_actions = async (reader) => {
   const queue = "many/0031";
   await fill(queue, 1, { body: "later", delay: "1h" });

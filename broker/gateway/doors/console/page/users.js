@@ -1,5 +1,6 @@
 // Users with their passwords, rights, tokens and access keys.
 import { call, everything, learnRights, may, me, RIGHTS, request } from "./call.js";
+import { withDependents } from "./dependents.js";
 import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { some, time } from "./format.js";
@@ -94,6 +95,8 @@ const ownWarning = (user) =>
   user === me.user && node("b", {}, " This is your own account, so you could lock yourself out.");
 
 function disable(user) {
+  const change = (on_dependents) =>
+    call("user-set", { user, disabled: true, on_dependents }).then(() => `Disabled ${user}.`);
   ask({
     title: `Disable ${user}?`,
     text: [
@@ -102,7 +105,7 @@ function disable(user) {
     ],
     action: "Disable",
     danger: true,
-    act: () => call("user-set", { user, disabled: true }).then(() => `Disabled ${user}.`),
+    act: () => withDependents({ user }, change, true),
   });
 }
 
@@ -115,11 +118,12 @@ function remove(user, tokens) {
     ],
     confirm: user,
     action: "Delete the user",
-    act: async () => {
-      await call("user-remove", { user });
-      go("users");
-      return `Deleted ${user}.`;
-    },
+    act: () =>
+      withDependents({ user }, async (on_dependents) => {
+        await call("user-remove", { user, on_dependents });
+        go("users");
+        return `Deleted ${user}.`;
+      }),
   });
 }
 
@@ -146,11 +150,14 @@ function grant(user, old) {
       })),
     ],
     action: "Set permissions",
-    act: async (given) => {
+    act: (given) => {
       const rights = Object.entries(RIGHTS).reduce((sum, [name, bit]) => sum + (given[name] ? bit : 0), 0);
-      await call("grant-set", { user, scope: old?.scope ?? given.scope, rights });
-      await learnRights();
-      return "The permissions are set.";
+      const fields = { user, scope: old?.scope ?? given.scope, rights };
+      return withDependents(fields, async (on_dependents) => {
+        await call("grant-set", { ...fields, on_dependents });
+        await learnRights();
+        return "The permissions are set.";
+      });
     },
   });
 }
