@@ -112,7 +112,9 @@ class Dependents(tenants.Tenant):
         self.subscribe(self.b("news"), self.a("relay"))
         self.push(self.a("relay"))
         root("GRANT_SET", user=self.user, scope=self.a("*"), rights=0, on_dependents="keep")
-        self.assertEqual(self.listed(1, "revoke", self.b("*")), [("subscription", self.b("news"), self.a("relay"), False)])
+        self.assertEqual(
+            self.listed(1, "revoke", self.b("*")), [("subscription", self.b("news"), self.a("relay"), False)]
+        )
 
     def test_a_disable_locks_out_even_if_it_fails(self) -> None:
         self.push(self.a("q"))

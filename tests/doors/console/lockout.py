@@ -72,7 +72,9 @@ def setUpModule() -> None:
 
     def proxy_is_up() -> bool:
         assert servers.poll() is None
-        return subprocess.run(["curl", "-fs", "--noproxy", "*", Site.proxy + "/ping"], capture_output=True).returncode == 0
+        return (
+            subprocess.run(["curl", "-fs", "--noproxy", "*", Site.proxy + "/ping"], capture_output=True).returncode == 0
+        )
 
     until(proxy_is_up, "oauth2-proxy starts", interval=0.1)
 
@@ -181,7 +183,10 @@ class Partner:
         steps: list[tuple[str, dict[str, object]]] = [
             *(("queue-create", {"queue": name}) for name in (*queues, own + "copy", own + "dead", own + "relay")),
             ("topic-create", {"topic": topic}),
-            *(("topic-subscribe", {"topic": topic, "queue": name}) for name in (self.queue, own + "copy", own + "relay")),
+            *(
+                ("topic-subscribe", {"topic": topic, "queue": name})
+                for name in (self.queue, own + "copy", own + "relay")
+            ),
             ("queue-set", {"queue": billing + "failing", "attributes": {"dead_letter": own + "dead"}}),
             ("push-set", {"queue": billing + "pushed", "attributes": {"url": f"{Site.endpoint}/{own}direct"}}),
             ("push-set", {"queue": own + "relay", "attributes": {"url": f"{Site.endpoint}/{own}relay"}}),

@@ -39,10 +39,18 @@ export async function withDependents(query, change, disables = false) {
   ask({
     title: `${query.user} still has a way to the data`,
     text: [
-      disables ? "The user is disabled, but these go on working:" : "Nothing was changed, because these would go on working:",
+      disables
+        ? "The user is disabled, but these go on working:"
+        : "Nothing was changed, because these would go on working:",
       lines.map((line) => [node("br"), node("b", {}, line)]),
     ],
-    fields: [{ name: "choice", label: "What becomes of them", choices: { "": "Choose", keep: "Keep them", remove: "Remove them" } }],
+    fields: [
+      {
+        name: "choice",
+        label: "What becomes of them",
+        choices: { "": "Choose", keep: "Keep them", remove: "Remove them" },
+      },
+    ],
     action: "Continue",
     danger: true,
     act: ({ choice }) => {
