@@ -59,8 +59,7 @@ class Dependents(tenants.Tenant):
             ("subscription", b("news"), a("sub")),
         ]
         before = self.rights()
-        for rights in "send", "view":
-            self.assertIn((*routes[2], False), self.listed(1, "grant", b("*"), rights))
+        self.assertIn((*routes[2], False), self.listed(1, "grant", b("*"), "view"))
         self.assertEqual(self.listed(1, "grant", b("*"), "send"), [(*routes[2], False)])
         self.assertEqual(self.listed(1, "revoke", b("*")), [(*route, False) for route in routes])
         self.assertEqual(native("GRANT_SET", ROOT, user=self.user, scope=b("*"), rights=0), "HasDependents")
@@ -78,12 +77,13 @@ class Dependents(tenants.Tenant):
         b = self.b
         self.subscribe(b("news"), b("sub"))
         self.dead_letter(b("jobs"), b("dead"))
-        for rights in ("send", "receive"), ("receive",), ("view",), ():
-            grant(self.user, b("*"), *rights)
+        for rights in ("send", "receive"), ("receive",), ("view",):
+            self.listed(0, "grant", b("*"), *rights)
+        self.listed(0, "revoke", b("*"))
         self.subscribe(b("news"), self.a("sub"))
         grant(self.user, b("news*"), "receive")
         grant(self.user, b("news"), "manage")
-        grant(self.user, b("news"))  # The other grant still lets the user read the topic.
+        self.listed(0, "revoke", b("news"))  # The other grant still lets the user read the topic.
         root("USER_SET", user=self.user, disabled=True)
         root("USER_REMOVE", user=self.user)
         self.assertEqual(len(self.subscribers(b("news"))), 2)
@@ -105,7 +105,7 @@ class Dependents(tenants.Tenant):
         self.assertEqual(self.listed(1, "delete"), [("push_target", self.a("own"), URL, False)])
         self.assertEqual(native("PING", self.token), "OK")
         self.assertEqual(self.listed(0, "delete", REMOVE), [("push_target", self.a("own"), URL, True)])
-        left = {one["queue"] for one in root("PUSH_LIST", limit=1000)["targets"]}
+        left = {json.loads(line)["queue"] for line in self.done("push", "list", "--json", token=ROOT).splitlines()}
         self.assertEqual(left & {b("mine"), b("theirs"), self.a("own")}, {b("theirs")})
 
     def test_a_kept_push_target_still_reads_its_queue(self) -> None:

@@ -54,7 +54,8 @@ def root(op, **fields):
 
 
 def grant(user, scope, *rights):
-    root("GRANT_SET", user=user, scope=scope, rights=sum(2 ** RIGHTS.index(right) for right in rights))
+    total = sum(2 ** RIGHTS.index(right) for right in rights)
+    root("GRANT_SET", user=user, scope=scope, rights=total, on_dependents="keep")
 
 
 RIGHTS = ("send", "receive", "manage", "cluster", "schedule", "backup", "view")

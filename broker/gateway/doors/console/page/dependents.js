@@ -6,14 +6,14 @@ import { refresh } from "./route.js";
 
 const SHOWN = 20;
 
-const describe = ({ kind, source, target, redrive }) =>
+const describe = ({ kind_name, source, target, redrive }) =>
   ({
     subscription: `The subscription of ${target} to the topic ${source}`,
     dead_letter: `The dead-letter target ${target} of ${source}`,
     redrive: `Redrive ${redrive} from ${source} to ${target}`,
     push_target: `The push target ${target} of ${source}`,
     default_user: "The default user of the proxy login, unless the person is removed at the identity provider",
-  })[kind];
+  })[kind_name];
 
 /**
  * Run change(choice). If the cluster says that the user has dependents, list them and repeat it with the answer.
@@ -28,7 +28,7 @@ export async function withDependents(query, change, disables = false) {
     }
   }
   const { dependents = [] } = await call("grant-dependents", query);
-  const found = dependents.filter(({ kind }) => !disables || kind !== "default_user");
+  const found = dependents.filter(({ kind_name }) => !disables || kind_name !== "default_user");
   const lines = found.slice(0, SHOWN).map(describe);
   if (found.length > SHOWN) {
     lines.push("Further ones, which the CLI lists");
