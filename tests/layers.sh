@@ -95,6 +95,7 @@ room_of()
         raftlog/machine/frozen/activity.h|raftlog/machine/frozen/quarantine.h) room=interface ;;
         raftlog/failure.*|raftlog/machine/admission/room.h|raftlog/machine/date_offset.h) room=interface ;;
         raftlog/machine/seen_time.h|raftlog/machine/monitored.h|raftlog/machine/lease/consumer_access.h) room=interface ;;
+        raftlog/machine/access/namesake.h) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;
         proto/client/embed.h) room=embed ;;
         raftlog/store/page_cache.h) room=page_cache ;;

@@ -92,7 +92,7 @@ def the_rights_of_the_page_are_enough(address, key_secret_file):
     # Now that the group is there, less will do.
     for user, right in (("shop", "send"), ("mailer", "receive")):
         shell(f"holdfast user grant {user} orders {right}")
-    shell("holdfast user revoke mailer dlq:mail; holdfast user grant mailer orders:mail receive")
+    shell("holdfast user grant mailer orders:mail receive; holdfast user revoke mailer dlq:mail")
     subscription = {"group": group, "entries": [{"topic": topic}]}
     settings = encode("Command", {"settings": {"client": 3, "subscription": subscription}})
     [answer] = Call(address, "Telemetry", settings, "Command", signed(*keys["mailer"])).wait()

@@ -444,8 +444,8 @@ def company_login(one):
     ask = "curl -sS 127.0.0.1:7480/console/session -H 'X-Forwarded-Email: ann@example.org'"
     ask += ' -H "X-Holdfast-Proxy-Secret: $(cat /etc/holdfast/proxy-secret)"'
     assert '"user":"ann:example.org"' in one.run(ask)
-    one.block("Choose the users", 2)
-    one.until(ask + " | grep staff")
+    one.run("holdfast user disable ann:example.org")
+    assert "is disabled" in one.run(ask)
 
 
 def erasure(*hosts):
