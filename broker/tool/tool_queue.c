@@ -697,11 +697,6 @@ int tool_queue_pause(struct tool *t)
     if (mode > HF_PAUSE_BOTH) {
         return tool_usage(t, "--mode %s is not receive, send or both", name);
     }
-    if (has_until && pause.until_ms <= clock_system()->wall_ms(clock_system()->ctx)) {
-        /* The cluster would take it for the end of a pause. */
-        return tool_usage(t, "--until %s is in the past: specify a future time, or "
-                             "use 'queue resume'", tool_flag(t, "until"));
-    }
     pause.has_until = has_until;
     pause.reason = hf_text(tool_flag(t, "reason"));
     return pause_queue(t, mode, &pause);

@@ -163,15 +163,9 @@ static void tokens_end(void **state)
     as_nobody();
     setenv("HOLDFAST_TOKEN", token, 1);
     expect(c, 1, "unknown, expired or revoked", "send built x");
-    /* One that is over before it is shown. */
     as_root();
-    tool(c, &r, "user token ci short --expires-in 1ms");
-    assert_int_equal(r.exit_code, 0);
-    snprintf(token, sizeof token, "%.*s", (int)strcspn(r.out, "\n"), r.out);
-    run_done(&r);
-    as_nobody();
-    setenv("HOLDFAST_TOKEN", token, 1);
-    expect(c, 1, "unknown, expired or revoked", "send built x");
+    expect(c, 1, "is in the past", "user token ci late --expires 2020-01-01T00:00:00Z");
+    expect(c, 1, "is in the past", "queue pause built --until 2020-01-01T00:00:00Z");
     cluster_agree(c);
 }
 

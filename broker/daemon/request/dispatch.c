@@ -519,6 +519,11 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     if (request->op == OP_RECEIVE || request->op == OP_SUBSCRIBE) {
         usage_ask(&s->usage, request, raftlog_now_ms(d->log));
     }
+    rc = no_effect_check(d, request, &error);
+    if (rc != HF_OK) {
+        session_refuse(d, s, request, rc, &error, start_ns);
+        return;
+    }
     if (op_is_read(request->op) || op_is_dry_run(request)) {
         read_answer(d, s, request, fields, start_ns);
         return;

@@ -179,6 +179,12 @@ void release_undelivered(struct dispatch *d, const struct op_receive_reply *rece
 int release_pushed(struct dispatch *d, const struct op_receive_reply *receive,
                    raftlog_done_fn done, void *ctx);
 
+/* ---- no_effect.c ---- */
+
+/* On the leader: HF_E_INVALID_ARGUMENT for a request that could not do what it asks for. */
+int no_effect_check(const struct dispatch *d, const struct op_request *request,
+                    struct op_error *error);
+
 /* ---- rewrite.c ---- */
 
 /* Encode the fields of a request. They are valid until the next call. HF_E_MEMORY_LOW. */

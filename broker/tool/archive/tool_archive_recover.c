@@ -164,6 +164,10 @@ static int pause_queue(struct recovery *r, const struct op_request *request,
                                        : HF_OK;
         r->paused = q->sent == r->resend.seen || q->paused != PAUSE_NONE;
         r->pause_left_out = !r->paused;
+        if (rc == HF_E_INVALID_ARGUMENT && request->pause.until.set) {
+            rc = HF_OK; /* The pause has run out since the recovery began. */
+            r->paused = q->paused != PAUSE_NONE;
+        }
     }
     client_answer_free(answer);
     return rc;

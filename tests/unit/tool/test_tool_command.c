@@ -106,7 +106,6 @@ static void wrong_usage_is_told(void **state)
     expect("send q -body", TOOL_USAGE, "put -- before arguments that start with -");
     expect("send q body --tag a --tag b", TOOL_USAGE, "--tag is given more than once");
     expect("queue delete q --force=yes", TOOL_USAGE, "--force does not take a value");
-    expect("queue pause q --until 2020-01-01T00:00:00Z", TOOL_USAGE, "is in the past");
     expect("receive q --max 257", TOOL_USAGE, "not a number from 1 to 256");
     expect("ack q", TOOL_USAGE, "expected QUEUE RECEIPT...");
     expect("ack q xyz", TOOL_USAGE, "'xyz' is not a receipt of 62 hex digits");

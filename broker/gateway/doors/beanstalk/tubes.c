@@ -234,7 +234,11 @@ static void on_paused(void *ctx, const struct op_error *error,
     struct connection *c = ctx;
 
     (void)reply;
-    if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
+    if (error != NULL && error->status == HF_E_INVALID_ARGUMENT &&
+        slice_equal(error->element, slice_text("until"))) {
+        beanstalk_answer(
+            c, "PAUSED"); /* The pause has run out while the request waited. */
+    } else if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
         call_refuse(&c->call, error);
     } else {
         beanstalk_answer(c, error == NULL ? "PAUSED" : "NOT_FOUND");

@@ -233,8 +233,8 @@ void remoting_query_message(struct remoting_request *r)
     op->from =
         (struct optional_ms){true, remoting_clamp(begin_ms, 0, LIMIT_TIME_MAX_MS)};
     if (end_ms < LIMIT_TIME_MAX_MS) { /* RocketMQ includes the end. */
-        op->to = (struct optional_ms){true,
-                                      remoting_clamp(end_ms + 1, 0, LIMIT_TIME_MAX_MS)};
+        op->to = (struct optional_ms){
+            true, remoting_clamp(end_ms + 1, op->from.value, LIMIT_TIME_MAX_MS)};
     }
     if (strcmp(frame_text(&r->frame, "_UNIQUE_KEY_QUERY"), "true") == 0) {
         l->unique_id = key;
