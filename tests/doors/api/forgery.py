@@ -29,7 +29,7 @@ CREDENTIALS = (
     {"Authorization": 'Digest username="ann", realm="mq", nonce="1", uri="/", response="2"'},
     {"Authorization": "Negotiate YIIC"},
     {"Authorization": "NTLM TlRMTVNTUAABAAAA"},
-    {"Cookie": "_oauth2_proxy=x; holdfast=session." + "0" * 32 + ".ann"},
+    {"Cookie": "_oauth2_proxy=x; holdfast-0=session." + "0" * 32 + ".ann"},
 )
 # Over plain HTTP to another machine, a browser sends no Sec-Fetch-Site, and a GET has no Origin.
 MARKS = {

@@ -79,7 +79,8 @@ class Sessions(unittest.TestCase):
         for credential in (login, self.with_token(login["user"]), ROOT):
             session, second = self.sign_in(credential), self.sign_in(credential)
             self.assertEqual(self.statuses(session), [200, 200])
-            described = json.loads(self.other.request("GET", PATH, None, {"Cookie": session["Cookie"]}).text)
+            balanced = {"Cookie": session["Cookie"], "Host": self.one.address}  # The URL stays the same.
+            described = json.loads(self.other.request("GET", PATH, None, balanced).text)
             self.assertEqual(described["code"], session["X-Holdfast-Code"])
             self.assertEqual(described["user"], "@root" if credential is ROOT else login["user"])
             self.assertEqual(self.statuses({**session, "X-Holdfast-Code": second["X-Holdfast-Code"]}), [401, 401])
@@ -127,9 +128,19 @@ class Sessions(unittest.TestCase):
         forged = by_password["Cookie"].replace(user, "@root").split("=")[1]
         self.assertEqual(self.call({"Authorization": "Bearer " + forged}, "node-status"), 401)
 
+    def test_two_consoles_on_one_host_keep_their_own_sessions(self):
+        logins = [create_user(), create_user()]
+        first = self.sign_in(logins[0])["Cookie"]
+        self.assertFalse(json.loads(self.other.request("GET", PATH, None, {"Cookie": first}).text)["signed_in"])
+        second = self.sign_in(logins[1], self.other)["Cookie"]
+        self.assertNotEqual(first.split("=")[0], second.split("=")[0])
+        for gateway, login in zip((self.one, self.other), logins):
+            described = gateway.request("GET", PATH, None, {"Cookie": f"{first}; {second}"})
+            self.assertEqual(json.loads(described.text)["user"], login["user"])
+
     def test_cookies_are_matched_by_their_whole_name(self):
         session = self.sign_in(ROOT)
-        for cookies in ("my_holdfast=1; %s", "a=holdfast=1;%s ; b=2", "holdfast=old; %s"):
+        for cookies in ("my_holdfast=1; %s", "a=holdfast=1;%s ; b=2", "holdfast=old; %s", "holdfast-0=old; %s"):
             self.assertEqual(self.statuses({**session, "Cookie": cookies % session["Cookie"]}), [200, 200], cookies)
         for cookies in ("my_%s", "a=%s"):
             self.assertEqual(self.statuses({**session, "Cookie": cookies % session["Cookie"]}), [401, 401], cookies)

@@ -147,16 +147,49 @@ static bool read_cookie(struct sessions *s, struct slice cookie, struct session 
     return one != NULL || user.data != NULL;
 }
 
+const char *console_session_cookie_name(struct http_request *http)
+{
+    uint8_t hash[SECRET_HASH_BYTES];
+
+    secret_hash(slice_text(http_base(http)), hash);
+    return arena_print(&http->arena, SESSION_COOKIE "%02x%02x%02x%02x", hash[0],
+                       hash[1], hash[2], hash[3]);
+}
+
 struct search {
     struct sessions *sessions;
-    const char *person;
+    const struct http_request *http;
+    const char *own_name;
     struct session *out;
     bool found;
 };
 
+/* A session is valid at every URL of the cluster. So a cookie from another URL counts too, if the
+ * request has the code of that session. */
+static bool is_wanted(const struct search *search, struct slice name,
+                      struct slice value)
+{
+    char cookie[SIGN_IN_SECRET_BYTES] = "";
+    struct session session;
+    bool wanted;
+
+    if (value.len >= sizeof cookie) {
+        return false;
+    }
+    memcpy(cookie, value.data, value.len);
+    bind_to_person(search->sessions, search->http->person, cookie);
+    wanted = read_cookie(search->sessions, slice_text(cookie), &session) &&
+             (slice_equal(name, slice_text(search->own_name)) ||
+              console_session_has_code(&session, search->http));
+    if (wanted) {
+        *search->out = session;
+    }
+    secret_wipe(&session, sizeof session);
+    return wanted;
+}
+
 static void search_header(void *ctx, const char *name, const char *at)
 {
-    static const char start[] = SESSION_COOKIE "=";
     struct search *search = ctx;
 
     if (strcasecmp(name, "Cookie") != 0) {
@@ -164,28 +197,27 @@ static void search_header(void *ctx, const char *name, const char *at)
     }
     for (; !search->found && *at != '\0'; at += strcspn(at, ";")) {
         at += strspn(at, "; \t");
-        if (strncmp(at, start, strlen(start)) == 0) {
-            char cookie[SIGN_IN_SECRET_BYTES] = "";
-            size_t len;
+        const size_t len = strcspn(at, "=;");
 
-            at += strlen(start);
-            len = strcspn(at, "; \t");
-            if (len < sizeof cookie) {
-                memcpy(cookie, at, len);
-                bind_to_person(search->sessions, search->person, cookie);
-                search->found =
-                    read_cookie(search->sessions, slice_text(cookie), search->out);
-            }
+        if (strncmp(at, SESSION_COOKIE, strlen(SESSION_COOKIE)) == 0 &&
+            at[len] == '=') {
+            const char *value = at + len + 1;
+
+            search->found = is_wanted(search, slice_of(at, len),
+                                      slice_of(value, strcspn(value, "; \t")));
         }
     }
 }
 
-bool console_session_of(struct sessions *s, const struct http_request *http,
+bool console_session_of(struct sessions *s, struct http_request *http,
                         struct session *out)
 {
-    struct search search = {.sessions = s, .person = http->person, .out = out};
+    struct search search = {.sessions = s, .http = http, .out = out};
 
-    http_headers(http, search_header, &search);
+    if (http_header(http, "Cookie") != NULL) {
+        search.own_name = console_session_cookie_name(http);
+        http_headers(http, search_header, &search);
+    }
     return search.found;
 }
 

@@ -16,7 +16,7 @@
 #include "broker/gateway/net/http.h"
 #include "proto/sign_in_secret.h"
 
-#define SESSION_COOKIE      "holdfast"
+#define SESSION_COOKIE      "holdfast-"
 #define SESSION_CODE_HEADER "X-Holdfast-Code"
 #define SESSION_CODE_BYTES  HEX_BYTES(16)
 #define SESSION_LOGIN_BYTES 260u
@@ -46,8 +46,11 @@ void console_session_forget(struct sessions *s, const struct session *session);
 
 /* Call proxy_login_identify first. False: the request has no session cookie.
  * Only the cluster knows whether it is still valid. */
-bool console_session_of(struct sessions *s, const struct http_request *http,
+bool console_session_of(struct sessions *s, struct http_request *http,
                         struct session *out);
+/* The name of this console's cookie, in the request's arena. Browsers share cookies among the
+ * ports of a host, so the name depends on the console's URL. */
+const char *console_session_cookie_name(struct http_request *http);
 /* The CSRF token, which the page sends in a header. It is derived from the cookie. */
 void console_session_code(const struct session *session, char out[SESSION_CODE_BYTES]);
 bool console_session_has_code(const struct session *session,

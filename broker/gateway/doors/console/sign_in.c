@@ -66,8 +66,8 @@ static void set_cookie(const struct signing *s, const char *value)
 
     http_add_header(
         s->call->http, "Set-Cookie",
-        arena_print(s->call->arena,
-                    SESSION_COOKIE "=%s; Path=/; HttpOnly; SameSite=Strict%s%s", value,
+        arena_print(s->call->arena, "%s=%s; Path=/; HttpOnly; SameSite=Strict%s%s",
+                    console_session_cookie_name(s->call->http), value,
                     secure ? "; Secure" : "", value[0] == '\0' ? "; Max-Age=0" : ""));
 }
 
