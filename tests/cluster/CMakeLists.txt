@@ -150,6 +150,8 @@ add_cluster_test(sqs_tenants_long "${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour
 add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh)
 add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow HOLDFAST_LONG=1)
 add_cluster_test(console_viewer ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow WALKS=viewer)
+add_cluster_test(console_actions ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow WALKS=^actions/)
+add_cluster_test(console_truth ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow WALKS=^truth/)
 add_cluster_test(bad_deploy ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow WALKS=bad_deploy)
 add_cluster_test(console_sessions ${CMAKE_SOURCE_DIR}/tests/doors/console/sessions.sh)
 add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in.sh quick)

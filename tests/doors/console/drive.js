@@ -1,5 +1,5 @@
 // Runs the walks through the console: see console.sh. A walk is a function of the reader, and its name is its claim.
-// WALKS=PATTERN runs only those whose names match, also long ones.
+// WALKS=PATTERN runs only those whose FILE/NAME matches, also long ones.
 const assert = require("node:assert/strict");
 const { LONG, ROOT_TOKEN, call, fill, many, start } = require("./cluster.js");
 const { Reader } = require("./reader.js");
@@ -19,8 +19,9 @@ const FILES = [
 ];
 
 async function walkAll(reader, files) {
-  for (const [name, walk] of files.flatMap((file) => Object.entries(require(`./walks/${file}.js`)))) {
-    if (name.match(process.env.WALKS)) {
+  const walksOf = (file) => Object.entries(require(`./walks/${file}.js`)).map((walk) => [file, ...walk]);
+  for (const [file, name, walk] of files.flatMap(walksOf)) {
+    if (`${file}/${name}`.match(process.env.WALKS)) {
       const began = Date.now();
       await walk(reader);
       assert.deepEqual(reader.errors, []);
@@ -38,6 +39,7 @@ async function main() {
     await reader.sees("root", "#who");
     await walkAll(reader, ["definitions"]); // these export and import every queue
     await walkAll(reader, process.env.WALKS ? ["bad_deploy_guide", "bad_deploy"] : []); // these kill leaders, so they need all nodes
+    await walkAll(reader, process.env.WALKS ? ["actions", "truth"] : []); // these leave queues and users behind
     await reader.open("topics"); // the first page would count the queues while they are being created
     await many(QUEUES, (i) => call("queue-create", { queue: `many/${String(i).padStart(4, "0")}` }));
     await many(BATCHES, () => fill("many/0077", 250));

@@ -71,9 +71,9 @@ class Reader {
     await this.sees(text);
   }
 
-  /** Click the button or link of this name: in the dialog if one is open; in the row that has the text `beside`. */
-  async press(name, beside) {
-    const found = await this.wait(
+  /** The button or link of this name: in the dialog if one is open; in the row that has the text `beside`. */
+  find(name, beside) {
+    return this.wait(
       (what, near) => {
         const within = document.querySelector("dialog[open]") ?? document.body;
         const fits = (one) =>
@@ -85,7 +85,10 @@ class Reader {
     ).catch((cause) => {
       throw new Error(`there is nothing to press called ${name}`, { cause });
     });
-    await this.click(found);
+  }
+
+  async press(name, beside) {
+    await this.click(await this.find(name, beside));
   }
 
   /** Click this element. If it links to another page of the console, wait until that page starts to load. */
@@ -153,7 +156,8 @@ class Reader {
   }
 
   async signOut() {
-    await Promise.all([this.page.waitForNavigation(), this.press("Sign out")]);
+    const button = await this.page.waitForSelector("#who button:not([aria-disabled])");
+    await Promise.all([this.page.waitForNavigation(), button.click()]);
   }
 
   async downloaded(name) {

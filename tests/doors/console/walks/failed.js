@@ -150,7 +150,11 @@ exports.json_is_indented_without_changing_a_value = async (reader) => {
 
 exports.the_cluster_explains_a_queue_a_message_and_a_key = async (reader) => {
   const queue = "many/0064";
-  const explanation = async (by) => (await call("explain", { queue, ...by })).explanation;
+  const explanation = async (by) =>
+    (await call("explain", { queue, ...by })).explanation.replace(
+      `run 'holdfast queue resume ${queue}'`,
+      "click Resume",
+    );
   await call("queue-set", { queue, attributes: { dead_letter: "many/0065" } });
   await fail(queue, 1, MARKUP, { keys: ["order-17"] });
   const [{ id }] = (await fill(queue, 1, { body: "waiting" })).results;

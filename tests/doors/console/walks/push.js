@@ -29,7 +29,7 @@ exports.a_push_target_is_set_watched_and_removed = async (reader) => {
   await reader.sees(MARKUP, "[data-head=Response]");
   await reader.inspect();
   await reader.press((await reader.texts("button.text"))[0]);
-  await reader.sees("retrying", "dialog .job-state");
+  await reader.sees("waiting Due at", "dialog .job-state"); // A 503 releases the message without a failure.
   await reader.press("Close");
   response = [200, "ok"];
   await reader.press("Try now");

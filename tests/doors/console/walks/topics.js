@@ -6,9 +6,11 @@ const { MARKUP } = require("../reader.js");
 exports.a_topic_gives_its_queues_copies = async (reader) => {
   await reader.open("topics");
   await reader.does("Create topic", { topic: "news" }, "Created news");
+  await reader.does("Publish", { body: "refused" }, "no subscription", "dialog [role=alert]");
+  await reader.press("Close");
+  await reader.does("Subscribe a queue", { queue: "many/0020", filter: "red" }, "Subscribed");
   await reader.does("Publish", { body: "lost" }, "no subscription matched");
   await reader.sees("1", ".cards .warn");
-  await reader.does("Subscribe a queue", { queue: "many/0020", filter: "red" }, "Subscribed");
   await reader.press("Settings");
   await reader.does("Add a label", { label: "owner", text: MARKUP }, "is set");
   await reader.sees(MARKUP);

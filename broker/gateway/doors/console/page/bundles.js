@@ -59,7 +59,7 @@ function retryButton(queue, { bundle, state, dead }) {
       title: `Retry ${some(dead, "dead part")} of ${bundle}?`,
       text: "Each becomes ready in the queue in which it has failed. Repair the cause of the errors first.",
       action: "Retry all",
-      act: () => retryParts(queue, bundle),
+      act: (_, progress) => retryParts(queue, bundle, { total: dead, progress }),
     });
   return dead > 0 && state !== CANCELLED && may("manage") && button("Retry all", retry, "primary");
 }

@@ -101,21 +101,6 @@ export async function everything(operation, fields, list, key, cursor = "after")
   return items;
 }
 
-/** An operation that goes in steps, to its end. Gives how many messages it changed and left, and why it left them. */
-export async function allSteps(operation, fields) {
-  const total = { changed: 0, skipped: 0 };
-  for (let step = { more: true }; step.more; ) {
-    step = await call(operation, { ...fields, cursor: step.cursor });
-    total.changed += step.count ?? 0;
-    total.skipped += step.skipped ?? 0;
-    total.why = step.explanation ?? total.why;
-  }
-  return total;
-}
-
-/** The same, for an operation that leaves nothing. Gives the number of messages. */
-export const inSteps = async (operation, fields) => (await allSteps(operation, fields)).changed;
-
 /** Like map, a few at a time: a browser refuses thousands of requests at once. */
 export async function gradually(items, work, progress) {
   const results = [];

@@ -34,7 +34,10 @@ const scalar = (text) =>
 export const entryOf = ({ body = "", base64, keys, pairs, ...rest }) => ({
   ...rest,
   [base64 ? "body_base64" : "body"]: body,
-  keys: keys?.split(",").map((key) => key.trim()),
+  keys: keys
+    ?.split(",")
+    .map((key) => key.trim())
+    .filter(Boolean),
   attributes: pairs && readPairs(pairs, scalar),
 });
 

@@ -1,19 +1,14 @@
 // Dialogs: the questions before an action, and things that are only shown.
 import { perform } from "./action.js";
 import { node } from "./dom.js";
-import { sentence } from "./format.js";
 import { options } from "./parts.js";
 import { here, varied } from "./route.js";
+import { explain } from "./wording.js";
 
 const dialog = document.getElementById("dialog");
 
 /** This is the only button that also works during an action. */
 const closeButton = () => node("button", { type: "button", class: "close", onclick: () => dialog.close() }, "Close");
-
-export function explain(error) {
-  const doubt = error.http === 0 || error.http === 504;
-  return sentence(error.message) + (doubt ? ". The action may have succeeded. Check before you try again." : "");
-}
 
 function open(title, ...content) {
   dialog.close();
@@ -42,12 +37,13 @@ export function field({ name, label, hint, type = "text", value, choices, requir
   );
 }
 
-/** An empty field is undefined, and so is left out of a request. */
+/** An empty field is undefined, and so is left out of a request. Spaces around a line of text are dropped. */
 function read(input) {
   if (input.type === "checkbox") {
     return input.checked;
   }
-  if (input.value === "") {
+  const text = input.type === "text" ? input.value.trim() : input.value;
+  if (text === "") {
     return undefined;
   }
   const typed = {
@@ -55,7 +51,7 @@ function read(input) {
     "datetime-local": new Date(input.value).getTime(),
     file: input.files?.[0],
   };
-  return typed[input.type] ?? input.value;
+  return typed[input.type] ?? text;
 }
 
 /**
@@ -67,11 +63,12 @@ export function ask({ title, text, fields = [], more, confirm, action, danger = 
   const error = node("p", { class: "notice bad", role: "alert" });
   const submit = node("button", { class: danger ? "primary danger" : "primary" }, action);
   const leave = closeButton();
+  const named = [...fields, ...(more ?? [])].filter(Boolean);
   const answer = (progress) => {
     const inputs = [...submit.form.querySelectorAll("[name]")];
     const { confirmed, ...given } = Object.fromEntries(inputs.map((input) => [input.name, read(input)]));
     error.textContent = "";
-    if (confirmed !== confirm) {
+    if (confirmed !== (confirm?.trim() || undefined)) {
       throw new Error(`The text does not match. Type ${confirm} exactly.`);
     }
     return act(given, progress);
@@ -82,7 +79,7 @@ export function ask({ title, text, fields = [], more, confirm, action, danger = 
       if (!dialog.open || !error.isConnected) {
         throw refusal; // The user has left the dialog, so main.js shows it.
       }
-      error.textContent = explain(refusal);
+      error.textContent = explain(refusal, Object.fromEntries(named.map(({ name, label }) => [name, label])));
       error.scrollIntoView({ block: "nearest" });
     });
   };

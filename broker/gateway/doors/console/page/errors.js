@@ -32,15 +32,16 @@ export async function groupsOf(operation, queue, figures, narrowing) {
   return counted;
 }
 
-/** Names the messages of one error, or of all, that `groupsOf` has counted. */
+/** Of the messages of one error, or of all, that `groupsOf` has counted: `what` names them, and `total` is their number. */
 export function describeCounted({ groups, partial, narrowing }, chosen, noun) {
   const selected = groups.filter(({ error_id }) => !chosen || error_id === chosen);
   const total = selected.reduce((sum, group) => sum + group.count, 0);
   const error = chosen ? ` ${narrowing ? "and" : "with"} the error “${selected[0]?.summary || NO_ERROR}”` : "";
-  return `${partial ? "at least " : ""}${some(total, noun)}${narrowingText(narrowing)}${error}`;
+  const what = `${partial ? "at least " : ""}${some(total, noun)}${narrowingText(narrowing)}${error}`;
+  return { what, total: partial ? undefined : total };
 }
 
-/** `buttons(which, what)` gives the actions of a group: `which` selects its messages, and `what` names them. */
+/** `buttons(which, counted)` gives the actions of a group: `which` selects its messages, and `counted` describes them. */
 export function groupTable(errors, { error: chosen, more_errors }, noun, buttons) {
   const { groups, partial, narrowing } = errors;
   const rows = more_errors ? PAGE_ROWS : FIRST_ROWS;

@@ -13,8 +13,8 @@ import { deleteFailed, RATE, retryAtRate, retryFailed } from "./retry.js";
 import { vary } from "./route.js";
 import { matching, noMatch, pageOf, taskFilter, taskOf } from "./tasks.js";
 
-/** Retries and deletions of the dead letters that `which` selects. `what` names them for the user. */
-function questions(queue, which, what, confirm) {
+/** Retries and deletions of the dead letters that `which` selects. `what` names them, and `total` is their number. */
+function questions(queue, which, { what, total }, confirm) {
   const after = (text) => {
     vary({ error: "" });
     return text;
@@ -27,7 +27,10 @@ function questions(queue, which, what, confirm) {
         fields: [{ ...RATE, hint: `Leave empty to retry all at once. ${RATE.hint}` }],
         action: "Retry",
         act: ({ rate }, progress) =>
-          (rate === undefined ? retryFailed(queue, which) : retryAtRate(queue, which, { rate, progress })).then(after),
+          (rate === undefined
+            ? retryFailed(queue, which, { total, progress })
+            : retryAtRate(queue, which, { rate, progress })
+          ).then(after),
       }),
     remove: () =>
       ask({
@@ -36,13 +39,13 @@ function questions(queue, which, what, confirm) {
         confirm,
         danger: true,
         action: "Delete",
-        act: () => deleteFailed(queue, which).then(after),
+        act: (_, progress) => deleteFailed(queue, which, { total, progress }).then(after),
       }),
   };
 }
 
-function groupButtons(queue, which, what) {
-  const { retry, remove } = questions(queue, which, what);
+function groupButtons(queue, which, counted) {
+  const { retry, remove } = questions(queue, which, counted);
   return [button("Retry these", retry), button("Delete these", remove, "danger")];
 }
 
@@ -78,7 +81,8 @@ async function askAboutTasks(queue, view, action) {
   if (entries.length === 0) {
     throw new Error(noMatch());
   }
-  questions(queue, { entries }, `${some(entries.length, "failed task")} (${[...names].join(", ")})`)[action]();
+  const what = `${some(entries.length, "failed task")} (${[...names].join(", ")})`;
+  questions(queue, { entries }, { what, total: entries.length })[action]();
 }
 
 function tools({ name, dead, parked, attributes }, view, errors) {
@@ -89,7 +93,12 @@ function tools({ name, dead, parked, attributes }, view, errors) {
     describeCounted(errors, view.error, "dead letter"),
   );
   const matches = (action) => (view.task ? () => askAboutTasks(name, view, action) : narrowed[action]);
-  const all = questions(name, { all: true }, `all dead letters of ${name} (${count(dead)})`, name);
+  const all = questions(
+    name,
+    { all: true },
+    { what: `all dead letters of ${name} (${count(dead)})`, total: dead },
+    name,
+  );
   const retrySelected = async () => {
     const outcome = await retryFailed(name, selection());
     selectAll(false);
@@ -158,7 +167,7 @@ export async function failed(queue, view) {
       "div",
       { class: "row filters", id: "tools" },
       taskFilter(messages, task),
-      narrowingFilters(messages, view),
+      narrowingFilters(),
       manages && tools(queue, view, errors),
     ),
     table({

@@ -1,17 +1,19 @@
 // Look up a job in any state by id or key, and say why a message is not delivered.
-import { call, gradually, may, queueNow } from "./call.js";
-import { ask, explain, showMessage } from "./dialog.js";
-import { some, withLocalTimes } from "./format.js";
+import { call, gradually, may, queueNow, when } from "./call.js";
+import { ask, showMessage } from "./dialog.js";
+import { some } from "./format.js";
 import { describeFinished, hasEnded, statusOf } from "./job.js";
 import { describeKept, searchHistory } from "./kept.js";
-import { changes, describe, explained, homeOf, STATES, WHY } from "./message.js";
+import { changes, describe, explained, homeOf, lastMove, STATES, WHY } from "./message.js";
 import { link, notice, PAGE_ROWS, row, soft } from "./parts.js";
 import { go, here } from "./route.js";
 import { pageOf, taskOf } from "./tasks.js";
+import { errorText, explanationText } from "./wording.js";
 
 const DEAD_LETTERED = 3; // as `gone`
 const FINISHED_SHOWN = 10;
 const FOLLOWED = 10; // The status is shown for this many messages of a key.
+const UNREADABLE = ["MessageNotFound", "QueueNotFound", "Frozen"];
 const NOT_FOUND = "There is no such message in this queue.";
 
 /** A dead letter is followed into its queue, as far as a message remembers its moves. */
@@ -25,6 +27,21 @@ async function lookUp(queue, by, hops = 8) {
     const next = error.gone === DEAD_LETTERED && (error.moved_to ?? (await queueNow(queue)).attributes.dead_letter);
     return next && hops > 0 && may("view", next) ? lookUp(next, by, hops - 1) : { gone: error.gone };
   }
+}
+
+/** The dead letters of `queue` that have this key, in its present and its former dead-letter queue. */
+async function lookUpDead(queue, key) {
+  const { attributes, former_dead_letter } = await queueNow(queue);
+  const holders = [attributes.dead_letter, former_dead_letter].filter((name) => name && may("view", name));
+  const lookIn = async (holder) => {
+    const { messages = [], cursor } = await call("get", { queue: holder, key, limit: PAGE_ROWS }).catch(
+      when(UNREADABLE, {}),
+    );
+    const own = messages.filter((message) => lastMove(message, holder)?.queue === queue);
+    return { held: own.map((message) => ({ message, holder })), cursor };
+  };
+  const pages = await Promise.all(holders.map(lookIn));
+  return { held: pages.flatMap(({ held }) => held), isPartial: pages.some(({ cursor }) => cursor) };
 }
 
 function allOfKey({ queue, messages, cursor }, key) {
@@ -45,10 +62,26 @@ async function lookUpFinished(queue, by) {
   return { jobs: jobs.filter(({ id }, i) => jobs.findIndex((job) => job.id === id) === i), more: Boolean(cursor) };
 }
 
+/** `held` has the messages that are still stored, each with the queue that holds it. */
 async function lookUpAll(queue, by) {
-  const [found, { jobs, more }] = await Promise.all([lookUp(queue, by), lookUpFinished(queue, by)]);
+  const [found, dead, { jobs, more }] = await Promise.all([
+    lookUp(queue, by),
+    by.key ? lookUpDead(queue, by.key) : { held: [] },
+    lookUpFinished(queue, by),
+  ]);
   const { messages = [] } = found;
-  return { ...found, by, messages, more, jobs: jobs.filter((job) => !messages.some(({ id }) => id === job.id)) };
+  const all = [...messages.map((message) => ({ message, holder: found.queue })), ...dead.held];
+  const held = new Map(all.map((one) => [one.message.id, one]));
+  const isPartial = Boolean(found.cursor || dead.isPartial);
+  return {
+    ...found,
+    by,
+    messages,
+    held: [...held.values()],
+    isPartial,
+    more,
+    jobs: jobs.filter(({ id }) => !held.has(id)),
+  };
 }
 
 /** A finished job has a body if it is kept for replay, or if it is a dead letter. */
@@ -85,12 +118,13 @@ export async function showFound(queue, text, progress) {
   const url = location.href;
   const id = /^\d{1,19}$/.test(key) ? BigInt(key).toString(16).padStart(32, "0") : key;
   const byKey = await lookUpAll(queue, { key });
-  const isKey = byKey.messages.length + byKey.jobs.length > 0 || byKey.gone || !/^[0-9a-f]{32}$/i.test(id);
+  const isKey = byKey.held.length + byKey.jobs.length > 0 || byKey.gone || !/^[0-9a-f]{32}$/i.test(id);
   const found = isKey ? byKey : await lookUpAll(queue, { id });
-  const { messages, jobs } = found;
+  const { held, jobs } = found;
+  const first = held.length > 1 ? { id: held[0].message.id } : found.by;
   const [why, live, finished] = await Promise.all([
-    messages.length > 0 || jobs.length === 0 ? explained(queue, found.by, progress) : {},
-    gradually(messages, (message) => liveArticle(message, found.queue, messages.indexOf(message) < FOLLOWED)),
+    held.length > 0 || jobs.length === 0 ? explained(queue, first, progress) : {},
+    gradually(held, (one) => liveArticle(one.message, one.holder, held.indexOf(one) < FOLLOWED)),
     gradually(jobs, (job) => finishedArticle(queue, job)),
   ]);
   const { explanation } = why;
@@ -108,7 +142,7 @@ export async function showFound(queue, text, progress) {
     key,
     some(live.length + finished.length, "message"),
     explanation && notice("why", live.length > 1 && "First message: ", explanation),
-    found.cursor && soft("More messages have this key. These are the oldest."),
+    found.isPartial && soft("More messages have this key. These are the oldest."),
     allOfKey(found, key),
     live,
     finished,
@@ -124,7 +158,7 @@ export function showLinked() {
   if (view.message) {
     showFound(queue, view.message).catch((error) => {
       if (here().view.message === view.message) {
-        showMessage(queue, view.message, "Message", notice("bad", explain(error)));
+        showMessage(queue, view.message, "Message", notice("bad", errorText(error)));
       }
     });
   }
@@ -159,5 +193,5 @@ export const find = (queue) =>
 
 export async function explainQueue(queue) {
   const { explanation } = await call("explain", { queue });
-  askForMessage(queue, WHY, withLocalTimes(explanation), "Explain this message");
+  askForMessage(queue, WHY, explanationText(explanation), "Explain this message");
 }

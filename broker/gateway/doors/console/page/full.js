@@ -21,7 +21,7 @@ export async function visiblePolicies(queues = []) {
   const samples = me.grants
     .filter(({ rights }) => rights & RIGHTS.manage)
     .map(({ scope }) => scope.replace(/\*$/, "_"));
-  const names = [...queues.filter((name) => may("manage", name)), ...samples].slice(0, MOST_NAMES);
+  const names = [queues.filter((name) => may("manage", name)), samples].flatMap((all) => all.slice(0, MOST_NAMES));
   const found = (await Promise.all(names.map(policiesOf))).flat();
   return [...new Map(found.map((one) => [policyKey(one), one])).values()];
 }

@@ -1,5 +1,6 @@
 // The message groups of a queue: those with the largest backlogs, and one group with its messages.
-import { call, inSteps, may } from "./call.js";
+import { bulk, inSteps } from "./bulk.js";
+import { call, may } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, some, span } from "./format.js";
@@ -25,12 +26,13 @@ async function largest(queue, group) {
 /** The counts are read again, because the page does not refresh them. */
 async function purge(queue, group) {
   const [{ ready = 0, leased = 0, retrying = 0, parked = 0 } = {}] = (await largest(queue, group)).items;
+  const total = ready + leased + retrying + parked;
   ask({
     title: `Purge the group ${group}?`,
-    text: `This permanently deletes the group's ${some(ready + leased + retrying + parked, "message")} in ${queue}, and any delayed ones that it has. Other groups are not affected, and messages in a dead-letter queue are kept.`,
+    text: `This permanently deletes the group's ${some(total, "message")} in ${queue}, and any delayed ones that it has. Other groups are not affected, and messages in a dead-letter queue are kept.`,
     confirm: group,
     action: "Delete the messages",
-    act: async () => `Deleted ${some(await inSteps("queue-purge-group", { queue, group }), "message")}.`,
+    act: (_, progress) => bulk({ verb: "Deleted", total, progress }, inSteps("queue-purge-group", { queue, group })),
   });
 }
 

@@ -9,7 +9,7 @@ const WATCH_MS = 5000;
 const LOW_DISK_BYTES = 2 ** 30; // these two as in deploy/monitoring/alerts.yml
 const ARCHIVE_LAG_MS = 60000;
 
-const isHalted = (own) => own?.node_state === "halted" || Boolean(own?.failure);
+const isHalted = (own) => own?.node_state === "halted";
 
 function stateOf(member, leader) {
   if (isHalted(member.own)) {
@@ -44,6 +44,7 @@ function findingsOf({ node, role, works, own, full, state, condition }) {
     role &&
       !works &&
       !condition && ["bad", `Node ${node} is down. Restart it, or check its network connection and log.`],
+    own?.failure && ["warn", `Node ${node} is running, but reports a failure: ${own.failure}.`],
     condition && [state[1], `Node ${node} is ${condition}.`],
     full && [
       "bad",

@@ -39,7 +39,9 @@ const FOLLOW_MS = 1000;
 export const stateOf = ({ state = 0 }) => JOB_STATES[state];
 export const hasEnded = ({ state }) => !state || state >= JOB_STATES.indexOf("dead");
 export const stateBadge = (job) => badge(stateOf(job), KINDS[stateOf(job)]);
-export const runTimeOf = ({ started_at, ended_at }) => started_at && ended_at && span(ended_at - started_at);
+const durationOf = ({ started_at, ended_at }) => started_at && ended_at && span(ended_at - started_at);
+/** Of the last attempt. Only a job that is done has surely ended with that attempt: others may have waited since. */
+export const runTimeOf = (job) => durationOf(job.attempts?.at(-1) ?? (stateOf(job) === "done" ? job : {}));
 const textOf = (job, field) => (job[`${field}_base64`] ? `base64: ${job[`${field}_base64`]}` : job[field]);
 
 /** The status of a job. Nothing if it is unknown. */
@@ -86,7 +88,7 @@ function attemptList({ attempts = [], deliveries = 0, state }) {
         "div",
         {},
         node("b", {}, OUTCOMES[attempt.outcome]),
-        ` after ${runTimeOf(attempt) || span(0)}`,
+        ` after ${durationOf(attempt) || span(0)}`,
         attempt.consumer && ` on ${attempt.consumer}`,
         error && error === errorLine(error) && `: ${error}`,
         error &&
@@ -117,8 +119,8 @@ export function statusParts(job) {
   ];
 }
 
-/** An element with the status of a job, which follows it for as long as its dialog is open. */
-export function followedStatus(queue, job) {
+/** An element with the status of a job, which follows it for as long as its dialog is open, and calls `onChange`. */
+export function followedStatus(queue, job, onChange) {
   const element = node("div", { class: "job" }, statusParts(job));
   const follow = (shown) =>
     hasEnded(shown) ||
@@ -127,6 +129,7 @@ export function followedStatus(queue, job) {
         const now = document.hidden ? shown : await statusOf(queue, { id: job.id }).catch(() => shown);
         if (JSON.stringify(now) !== JSON.stringify(shown)) {
           patch(element, now ? statusParts(now) : soft("The job has left the queue, which keeps no history."));
+          onChange(now, shown);
         }
         now && follow(now);
       }

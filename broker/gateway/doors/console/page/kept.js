@@ -79,7 +79,7 @@ function find(info) {
     ],
     action: "Find",
     act: async ({ key, id, from }, progress) => {
-      const wanted = { key: key?.trim() || undefined, producer_id: id?.trim() || undefined };
+      const wanted = { key, producer_id: id };
       if (!wanted.key && !wanted.producer_id) {
         throw new Error("Enter a key or an id.");
       }
@@ -89,6 +89,11 @@ function find(info) {
         return;
       }
       if (messages.length === 0) {
+        if (from > since) {
+          throw new Error(
+            `No such message was routed at or after ${new Date(from).toLocaleString()}. Clear that time to search the whole history.`,
+          );
+        }
         const reach = since ? `begins at ${new Date(since).toLocaleString()}` : "is empty";
         throw new Error(`There is no such message in the history, which ${reach}.`);
       }

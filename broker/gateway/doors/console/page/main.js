@@ -1,9 +1,10 @@
 // Which page is shown, when it is asked for again, and how old its figures are.
 import { markButtons, viewIsShown } from "./action.js";
+import { announceInterrupted } from "./bulk.js";
 import { knowsRights, learnRights, may, me, ROOT, session } from "./call.js";
 import { cluster } from "./cluster.js";
 import { connectionPage, connections } from "./connections.js";
-import { explain, show } from "./dialog.js";
+import { show } from "./dialog.js";
 import { node, patch } from "./dom.js";
 import { showLinked } from "./find.js";
 import { sentence, time } from "./format.js";
@@ -17,6 +18,7 @@ import { address, here, refresh } from "./route.js";
 import { signInForm } from "./sign_in.js";
 import { topic, topics } from "./topics.js";
 import { user, users } from "./users.js";
+import { errorText, explain } from "./wording.js";
 
 /** A page is a function of (name, view) that gives {title, actions, content, still: it is not asked for again}. */
 const PAGES = new Map(
@@ -188,7 +190,7 @@ function failed(error, place) {
       node("a", { href: address("queues") }, "list of queues"),
       ".",
     );
-    present({ title, content: [!passing && notice("bad", sentence(error.message)), onward] }, place);
+    present({ title, content: [!passing && notice("bad", errorText(error)), onward] }, place);
     patch(part("as-of"));
   }
   warn(passing && error.message);
@@ -233,7 +235,7 @@ function redraw() {
 // A button without a dialog of its own was refused.
 addEventListener("unhandledrejection", (event) => {
   event.preventDefault();
-  show("The action failed", notice("bad", explain(event.reason)));
+  show(event.reason.done ? "The action was interrupted" : "The action failed", notice("bad", explain(event.reason)));
 });
 addEventListener("hashchange", () => {
   part("dialog").close();
@@ -247,4 +249,5 @@ part("skip").onclick = (event) => {
   event.preventDefault();
   main.focus();
 };
+announceInterrupted();
 redraw();

@@ -1,14 +1,17 @@
 // One message: its content, its history, and what can be done with it.
-import { allSteps, call, exactText, inSteps, may } from "./call.js";
+import { bulk, inSteps, outcomeOf } from "./bulk.js";
+import { call, exactText, may } from "./call.js";
 import { DELAY, DELIVER_AT, PRIORITY } from "./compose.js";
 import { ask, showMessage } from "./dialog.js";
 import { download, node, patch } from "./dom.js";
-import { bytes, count, errorLine, indented, some, time, withLocalTimes } from "./format.js";
+import { bytes, count, errorLine, indented, some, time } from "./format.js";
 import { block, followedStatus, statusOf } from "./job.js";
-import { badge, button, facts, link, notice, row } from "./parts.js";
+import { badge, button, facts, link, notice, row, soft } from "./parts.js";
 import { deleteFailed, retryFailed } from "./retry.js";
+import { producerIdOf, withoutNote } from "./rocketmq.js";
 import { address } from "./route.js";
 import { callOf } from "./tasks.js";
+import { explanationText } from "./wording.js";
 
 export const STATES = ["ready", "leased", "scheduled", "parked", "acked"]; // the protocol counts them from 1
 export const WHY = "Why is it not delivered?";
@@ -58,7 +61,7 @@ export async function explained(queue, by, progress) {
     step = await call("explain", { queue, ...by, cursor: step.cursor });
     searched += step.searched ?? 0;
   } while (step.cursor && (progress ? progress(searched) : location.href === url));
-  return { ...step, explanation: withLocalTimes(step.explanation) };
+  return { ...step, explanation: explanationText(step.explanation) };
 }
 
 const whyNotDelivered = async (queue, by) => (await explained(queue, by)).explanation;
@@ -106,22 +109,22 @@ function reclaim(queue, { id, consumer }) {
     ],
     action: "Release",
     danger: true,
-    act: async ({ all }) =>
-      `Released ${some(await inSteps("reclaim", all ? { queue, consumer } : { queue, id }), "message")}.`,
+    act: ({ all }, progress) =>
+      bulk({ verb: "Released", progress }, inSteps("reclaim", all ? { queue, consumer } : { queue, id })),
   });
 }
 
 /** Buttons that change `which`: {queue, id}, {queue, key} or {topic, id}. `what` names it for people. */
 export function changes(which, what) {
-  const modify = async (said, fields) => {
-    const { changed, skipped } = await allSteps(which.topic ? "topic-modify" : "modify", { ...which, ...fields });
-    const left = skipped ? ` Left ${some(skipped, "other message")} of this key unchanged.` : "";
-    return `${said} ${some(changed, "message")}.${left}`;
-  };
+  const report = (tally) =>
+    outcomeOf(tally) + (tally.skipped ? ` Left ${some(tally.skipped, "other message")} of this key unchanged.` : "");
+  const modify = (verb, fields, progress) =>
+    bulk({ verb, progress, report }, inSteps(which.topic ? "topic-modify" : "modify", { ...which, ...fields }));
   const offer = (name, said, fixed, question) =>
     button(
       name,
-      () => ask({ action: name, ...question, act: (given) => modify(said, { ...fixed, ...given }) }),
+      () =>
+        ask({ action: name, ...question, act: (given, progress) => modify(said, { ...fixed, ...given }, progress) }),
       question.danger && "danger",
     );
   return {
@@ -192,20 +195,19 @@ export function actions(queue, message) {
   const { fire, move, priority, revoke, cancel } = changes(which, `the message “${excerpt(message, 60)}”`);
   const again = (name, operation) =>
     button(name, async () => `${some((await call(operation, which)).count, "message")} ready again.`);
+  // The message may have become due or been parked since it was shown, and is deleted all the same.
+  const remove = cancel({ include_ready: true, include_returned: true });
   const byState = {
-    ready: [
-      dead ? dead.retry : priority,
-      message.deliveries ? dead?.remove || cancel({ include_returned: true }) : cancel({ include_ready: true }),
-    ],
+    ready: dead ? [dead.retry, dead.remove] : [priority, remove],
     leased: [button("Release", () => reclaim(queue, message)), revoke],
-    scheduled: [fire, move, priority, cancel()],
-    parked: [again("Retry", "kick"), cancel({ include_ready: true })],
+    scheduled: [fire, move, priority, remove],
+    parked: [again("Retry", "kick"), remove],
     acked: [again("Replay", "replay")],
   };
   const state = STATES[message.state - 1];
   return may("manage", queue)
     ? byState[state]
-    : may("schedule", queue) && { scheduled: [fire, move, cancel()], leased: revoke }[state];
+    : may("schedule", queue) && { scheduled: [fire, move, remove], leased: revoke }[state];
 }
 
 function life(message, error) {
@@ -242,8 +244,23 @@ function life(message, error) {
 const bundleLink = ({ bundle, bundle_queue }) =>
   node("a", { href: address("queue", bundle_queue, { tab: "bundles", bundle }) }, bundle);
 
+/** The status and the buttons of an open message, which follow it while it becomes due, runs and ends. */
+function followed(message, queue, job, save) {
+  const buttons = row(queue && actions(queue, message), save());
+  const onChange = async (now, before) => {
+    if (now?.state !== before.state || now.due !== before.due) {
+      const { messages } = await call("get", { queue, id: message.id }).catch(() => ({}));
+      patch(buttons, messages && actions(queue, messages[0]), save());
+      buttons.closest("dialog")?.querySelector(".why")?.replaceChildren();
+    }
+  };
+  return [buttons, job && followedStatus(homeOf(message, queue), job, onChange)];
+}
+
 /** All that is known of a message. Without `queue` it is one that has moved on: no state and no actions. */
 export function describe(message, queue, explanation, job) {
+  const { attributes, encoded } = withoutNote(message);
+  const limit = queue ? SHOWN_CHARACTERS : Infinity; // A queue's dialog can have a whole page of messages.
   const content = message.body_base64
     ? Uint8Array.from(atob(message.body_base64), (letter) => letter.charCodeAt(0))
     : new TextEncoder().encode(message.body);
@@ -252,28 +269,29 @@ export function describe(message, queue, explanation, job) {
   return node(
     "article",
     {},
-    row(
-      queue && actions(queue, message),
-      button("Download body", () => download(message.id, content)),
-    ),
-    job && followedStatus(homeOf(message, queue), job),
+    followed(message, queue, job, () => button("Download body", () => download(message.id, content))),
     explanation,
     callOf(message) && block("Task", excerpt(message, SHOWN_CHARACTERS), "task"),
     error && STATES[message.state - 1] !== "acked" && block("Last error", error, "error"),
-    block("Body", indented(cut(bodyOf(message), SHOWN_CHARACTERS)), "body"),
+    block("Body", indented(cut(bodyOf(message), limit)), "body"),
+    bodyOf(message).length > limit && soft("This is the beginning of the body. Click Download body to get all of it."),
     facts({
       State: queue && !job && badge(STATES[message.state - 1]),
       [lastMove(message, queue) ? "Dead-letter queue" : "Queue"]: queue && link("queue", queue),
       Id: node("code", {}, message.id),
+      "Producer's id": producerIdOf(message),
       Size: bytes(content.length),
-      Priority: count(message.priority),
+      Priority: message.priority && count(message.priority),
       Keys: message.keys?.join(", "),
       Tag: tagOf(message),
       Group: groupOf(message),
       Bundle: message.bundle && bundleLink(message),
-      Attributes: message.attributes && Object.keys(message.attributes).map(attribute),
-      Encoded: message.encoded && JSON.stringify(message.encoded),
-      Deliveries: [count(message.deliveries), message.failures && ` (${count(message.failures)} failed)`],
+      Attributes: attributes.length > 0 && attributes.map(attribute),
+      Encoded: Object.keys(encoded).length > 0 && JSON.stringify(encoded),
+      Deliveries: (queue || message.deliveries) && [
+        count(message.deliveries),
+        message.failures && ` (${count(message.failures)} failed)`,
+      ],
       Crashes: crashesOf(message) && count(crashesOf(message)),
       "Last held by": message.consumer,
     }),

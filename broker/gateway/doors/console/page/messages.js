@@ -1,6 +1,7 @@
 // The messages of a queue that are in one state, a page at a time, and what is done to many of them.
-import { allSteps, call, may, queueNow } from "./call.js";
-import { ask, explain, show } from "./dialog.js";
+import { bulk, inSteps } from "./bulk.js";
+import { call, may, queueNow } from "./call.js";
+import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, some, time } from "./format.js";
 import { actions, bodyButton, describe, errorName, keyColumns, lastMove } from "./message.js";
@@ -10,6 +11,7 @@ import { move, redrive } from "./redrives.js";
 import { refresh } from "./route.js";
 import { holdsResults } from "./survey.js";
 import { noMatch, pageOf, taskFilter, taskOf } from "./tasks.js";
+import { explain } from "./wording.js";
 
 const KICK_MAX = 1024;
 const NONE = {
@@ -67,7 +69,7 @@ function receive(queue) {
   });
 }
 
-const readyAgain = (changed, skipped) =>
+const readyAgain = ({ changed, skipped }) =>
   `${some(changed, "message")} ready again.${skipped ? ` ${count(skipped)} skipped because another message has the same dedup id.` : ""}`;
 
 async function kick(queue) {
@@ -77,13 +79,15 @@ async function kick(queue) {
     text: `The queue has ${some(parked, "parked message")}. The oldest are retried first, and their failure counts are reset.`,
     fields: [{ name: "wanted", label: "Number of messages", type: "number", value: parked, required: true }],
     action: "Retry",
-    act: async ({ wanted }, progress) => {
-      let [kicked, step] = [0, { count: 1 }];
-      for (; step.count > 0 && kicked < wanted; kicked += step.count ?? 0) {
-        progress(kicked, wanted);
-        step = await call("kick", { queue, count: Math.min(KICK_MAX, wanted - kicked) });
-      }
-      return readyAgain(kicked, step.skipped); // Each step meets the skipped ones again.
+    act: ({ wanted }, progress) => {
+      let last = { count: 1 };
+      // Each step meets the skipped ones again, so only the last one's count is reported.
+      const report = ({ changed }) => readyAgain({ changed, skipped: last.skipped });
+      return bulk({ verb: "Retried", total: wanted, progress, report }, async (step) => {
+        for (let kicked = 0; last.count > 0 && kicked < wanted; kicked += last.count ?? 0) {
+          last = await step(() => call("kick", { queue, count: Math.min(KICK_MAX, wanted - kicked) }));
+        }
+      });
     },
   });
 }
@@ -97,11 +101,11 @@ function replay({ name, acked }) {
     ],
     action: "Replay",
     danger: true,
-    act: async ({ from = 0 }) => {
+    act: async ({ from = 0 }, progress) => {
       const to = (await call("node-status")).cluster_ms + 1; // or what is acked meanwhile would come back without end
       // With due_from, the steps have a cursor that leads past skipped messages.
-      const { changed, skipped } = await allSteps("replay", { queue: name, from, to, due_from: 0 });
-      return readyAgain(changed, skipped);
+      const work = inSteps("replay", { queue: name, from, to, due_from: 0 });
+      return bulk({ verb: "Replayed", total: from ? undefined : acked, progress, report: readyAgain }, work);
     },
   });
 }
@@ -155,7 +159,7 @@ export async function messages(queue, view, group) {
   const none = narrowing ? "No message matches." : NONE[state];
   const controls = [
     taskFilter(items, task),
-    state === "retrying" && narrowingFilters(items, view),
+    state === "retrying" && narrowingFilters(),
     !task && !results && tools(queue, state, items),
   ];
   return [

@@ -1,7 +1,7 @@
 // Narrows a list of failed messages to a tag, a key, a group, or the time of the last failure. The cluster selects.
 import { filter } from "./parts.js";
 
-const FIELDS = { tag: ["Tag", "tag"], key: ["Key", "keys"], group: ["Group", "group"] }; // label, field of a message
+const FIELDS = { tag: "Tag", key: "Key", group: "Group" };
 
 /** The fields of a request for this view, or nothing if the view is not narrowed. */
 export function narrowingOf(view) {
@@ -24,10 +24,7 @@ export const narrowingText = (narrowing = {}) =>
     .map(([name, value], at) => ` ${at === 0 ? "with" : "and"} ${describe(name, value)}`)
     .join("");
 
-export const narrowingFilters = (messages, view) => [
-  Object.entries(FIELDS).map(
-    ([name, [label, field]]) =>
-      (view[name] || messages.some((message) => message[field]?.length)) && filter(label, name),
-  ),
+export const narrowingFilters = () => [
+  Object.entries(FIELDS).map(([name, label]) => filter(label, name)),
   filter("Failed since", "since", "datetime-local"),
 ];

@@ -17,7 +17,18 @@ export const soft = (...content) => node("p", { class: "soft" }, content);
 export const notice = (kind, ...content) => node("p", { class: `notice ${kind}` }, content);
 export const empty = (...content) => node("p", { class: "empty" }, content);
 export const cards = (...content) => node("div", { class: "cards" }, content);
-export const card = (label, value, kind) => node("div", {}, node("span", {}, label), node("b", { class: kind }, value));
+
+/** A narrow card wraps between a number and its unit, and so not within either. */
+export function card(label, value, kind) {
+  const parts = [value].flat().map((part) => (typeof part === "string" ? part.replaceAll("\u00a0", " ") : part));
+  return node("div", {}, node("span", {}, label), node("b", { class: kind }, parts));
+}
+
+/** A tab opens without the filters of the previous one, because its count is that of all its messages. */
+function tabAddress(tab) {
+  const { page, name, view } = here();
+  return address(page, name, { tab, range: view.range });
+}
 
 /** `labels` is {tab: content}. */
 export const tabBar = (name, labels, current, kind = "tabs") =>
@@ -25,7 +36,7 @@ export const tabBar = (name, labels, current, kind = "tabs") =>
     "nav",
     { class: kind, "aria-label": name },
     Object.entries(labels).map(([tab, label]) =>
-      node("a", { href: varied({ tab, error: "", bundle: "" }), "aria-current": tab === current && "true" }, label),
+      node("a", { href: tabAddress(tab), "aria-current": tab === current && "true" }, label),
     ),
   );
 

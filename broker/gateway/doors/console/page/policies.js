@@ -1,23 +1,29 @@
 // Policies: settings for the queues whose names fit a pattern, how many there may be, and their budget.
+import { bulk, outcomeOf } from "./bulk.js";
 import { call, may } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, exact, SIZES, some } from "./format.js";
 import { isNearlyFull, policyKey, visiblePolicies } from "./full.js";
-import { badge, button, soft, table } from "./parts.js";
+import { badge, button, empty, soft, table } from "./parts.js";
 import { readSettings, settingLines, settingsTable, unlessItDeletes, withUnits } from "./settings.js";
+import { survey } from "./survey.js";
 
-/** To the last step. Gives what became of the queues that exist. */
-async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, backlog_bytes, ...policy }, force) {
-  let [changed, skipped, after] = [0, 0];
-  do {
-    const step = await call("policy-set", { ...policy, attributes: withUnits(policy.attributes), after, force });
-    changed += step.count ?? 0;
-    skipped += step.skipped ?? 0;
-    after = step.after;
-  } while (after);
+function report(tally) {
+  const { skipped } = tally;
   const rest = skipped ? ` Skipped ${some(skipped, "other")}: frozen, or the settings would not be valid there.` : "";
-  return `Changed ${some(changed, "queue")}.${rest}`;
+  return outcomeOf(tally) + rest;
+}
+
+/** Gives what became of the queues that exist. Closing the dialog does not stop it, because the policy is set by then. */
+function setPolicy({ key, total_bytes, total_queues, expendable_bytes, backlog_bytes, ...policy }, force) {
+  const fields = { ...policy, attributes: withUnits(policy.attributes), force };
+  return bulk({ verb: "Changed", noun: "queue", report }, async (step) => {
+    let after;
+    do {
+      ({ after } = await step(() => call("policy-set", { ...fields, after })));
+    } while (after);
+  });
 }
 
 /** A size such as "10GiB" in bytes, or undefined for an empty text. */
@@ -135,7 +141,14 @@ function remove({ pattern, override }) {
 }
 
 export async function policies() {
-  const [items] = await Promise.all([visiblePolicies(), settingsTable()]);
+  if (!may("cluster") && !may("manage")) {
+    return {
+      title: "Policies",
+      content: empty("To see the policies of a queue, you need the manage permission on it."),
+    };
+  }
+  const queues = may("cluster") ? [] : ((await survey()) ?? []).map(({ name }) => name);
+  const [items] = await Promise.all([visiblePolicies(queues), settingsTable()]);
   return {
     title: "Policies",
     actions: may("cluster") && button("Add a policy", () => edit(), "primary"),
@@ -144,7 +157,9 @@ export async function policies() {
         label: "Policies",
         items: items.map((one) => ({ ...one, key: policyKey(one) })),
         key: "key",
-        none: "There are no policies. Add one to configure the queues that applications create.",
+        none: may("cluster")
+          ? "There are no policies. Add one to configure the queues that applications create."
+          : "No policy was found for your queues.",
         columns: [
           [
             "Queues",
@@ -165,6 +180,7 @@ export async function policies() {
           ],
         ],
       }),
+      !may("cluster") && soft("These are the policies of a sample of your queues. A queue's Settings tab has its own."),
       soft(
         "Later rows take precedence. Settings given when a queue is created take precedence over all policies except overriding ones.",
       ),

@@ -4,7 +4,7 @@ import { send } from "./compose.js";
 import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { showFound } from "./find.js";
-import { count, DURATIONS, exact, span, time } from "./format.js";
+import { count, DURATIONS, exact, some, span, time } from "./format.js";
 import { badge, button, empty, facts, notice, section, soft, table } from "./parts.js";
 import { plot } from "./plot.js";
 
@@ -92,7 +92,7 @@ function edit(queue, target) {
         throw new Error("The timeout needs a unit, as in 30s.");
       }
       const settings = Object.entries(given).map(([name, value]) => [name, value ?? null]);
-      await call("push-set", { queue, attributes: { ...Object.fromEntries(settings), url: url?.trim() } });
+      await call("push-set", { queue, attributes: { ...Object.fromEntries(settings), url } });
       return "The push target is set.";
     },
   });
@@ -144,7 +144,28 @@ function controls(queue, target) {
   ];
 }
 
-function summary({ attributes: { rate, rate_period, max_inflight } }, target) {
+const hasFailed = (one) => ["fail", "reject"].includes(one?.outcome);
+const errorOf = ({ status, reason }) => reason || `HTTP ${status}`;
+
+/** Failures of single messages leave the target active. `tries` are this gateway's requests, the latest first. */
+function activeNotice({ retrying }, [latest]) {
+  if (hasFailed(latest)) {
+    return notice("warn", `Push is sending, but the last request failed: ${errorOf(latest)}`);
+  }
+  if (retrying) {
+    return notice("warn", `Push is sending, but has ${some(retrying, "failed message")} waiting for a retry.`);
+  }
+  return notice(latest?.outcome === "ack" ? "good" : "", "Push is active.");
+}
+
+/** The cluster records only the errors that hold the whole target back. */
+function lastError({ last_error, last_error_at = 0 }, tries) {
+  const failed = tries.find(hasFailed);
+  const [at, text] = failed?.at > last_error_at ? [failed.at, errorOf(failed)] : [last_error_at, last_error];
+  return text && [time(at), `: ${text}`];
+}
+
+function summary({ attributes: { rate, rate_period, max_inflight } }, target, tries) {
   const gateway = ({ name, active, reason }) =>
     node("div", {}, `${name} `, active ? badge("delivering", "good") : [badge("not delivering", "warn"), " ", reason]);
   return node(
@@ -160,7 +181,7 @@ function summary({ attributes: { rate, rate_period, max_inflight } }, target) {
       Gateways:
         target.gateways?.map(gateway) ??
         "None has reported. With authentication on, a gateway needs --token-file to push.",
-      "Last error": target.last_error && [time(target.last_error_at), `: ${target.last_error}`],
+      "Last error": lastError(target, tries),
     }),
   );
 }
@@ -210,12 +231,12 @@ export async function push(queue) {
   }
   const own = await request("POST", "/console/push", { queue: name });
   return [
-    pushTrouble(target) || rateNotice(queue) || notice("good", "Push is active."),
+    pushTrouble(target) || rateNotice(queue) || activeNotice(queue, own.tries),
     tools(
       may("send", name) && button("Send a test", () => send({ queue: name }, '{"test": true}')),
       manages && controls(name, target),
     ),
-    summary(queue, target),
+    summary(queue, target, own.tries),
     section(
       "Requests from this gateway",
       soft(`${own.gateway}, ${count(own.open)} in progress`),

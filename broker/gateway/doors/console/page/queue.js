@@ -1,6 +1,7 @@
 // One queue: its figures and its tabs; pause, purge and delete.
+import { bulk, inSteps } from "./bulk.js";
 import { bundles, hasBundles } from "./bundles.js";
-import { call, inSteps, may, queueNow, when } from "./call.js";
+import { call, may, queueNow, when } from "./call.js";
 import { send } from "./compose.js";
 import { clients } from "./connections.js";
 import { contents } from "./contents.js";
@@ -86,7 +87,10 @@ async function purge(name) {
     ],
     confirm: name,
     action: "Delete the messages",
-    act: async (given) => `Deleted ${some(await inSteps("queue-purge", { ...given, queue: name }), "message")}.`,
+    act: (given, progress) => {
+      const expected = given.before ? undefined : given.states ? now[given.states] : total(now);
+      return bulk({ verb: "Deleted", total: expected, progress }, inSteps("queue-purge", { ...given, queue: name }));
+    },
   });
 }
 

@@ -1,7 +1,8 @@
 // Change dead letters or waiting retries. `queue` is the queue in which they failed. `which` has entries, error_id or
 // all, or tag, key, group and since, which also narrow the last two.
+import { bulk, outcomeOf } from "./bulk.js";
 import { call } from "./call.js";
-import { count, some } from "./format.js";
+import { count } from "./format.js";
 import { Pace } from "./pace.js";
 
 const BATCH = 256;
@@ -13,14 +14,15 @@ export const RATE = {
   hint: "Keep this dialog open until it is done. If you close it, the retry stops.",
 };
 
-async function change(operation, verb, queue, which) {
-  const steps = [];
+/** `options` has the `total` and the `progress` of a bulk change. */
+function change(operation, verb, queue, which, options) {
   const entries = which.entries?.slice();
-  do {
-    const cursor = steps.at(-1)?.cursor;
-    steps.push(await call(operation, { queue, ...which, entries: entries?.splice(0, BATCH), cursor }));
-  } while (steps.at(-1).cursor || entries?.length);
-  return report(verb, steps);
+  return bulk({ verb, total: entries?.length, report, ...options }, async (step) => {
+    let cursor;
+    do {
+      ({ cursor } = await step(() => call(operation, { queue, ...which, entries: entries?.splice(0, BATCH), cursor })));
+    } while (cursor || entries?.length);
+  });
 }
 
 async function entriesOf(list, queue, { all: _all, ...which }) {
@@ -58,54 +60,55 @@ export async function retryAtRate(queue, which, { rate, retrying, progress }) {
   }
   const entries = which.entries ?? (await entriesOf(retrying ? "retrying-list" : "failed-list", queue, which));
   const [operation, kind] = retrying ? ["retrying-change", "retry"] : ["failed-retry"];
-  const [steps, pace] = [[], new Pace(rate)];
-  for (let at = 0; at < entries.length; ) {
-    const size = await pace.wait(BATCH);
-    if (!progress(at, entries.length)) {
-      return `${at > 0 ? report("Retried", steps) : ""} The retry has stopped with ${count(entries.length - at)} left.`;
-    }
-    steps.push(await retryStep(operation, { queue, kind, entries: entries.slice(at, at + size) }));
-    pace.count(steps.at(-1).count);
-    at += size;
+  const pace = new Pace(rate);
+  if (!progress(0, entries.length)) {
+    return "The retry has stopped before it began, because its dialog was closed.";
   }
-  return report("Retried", steps);
+  return bulk({ verb: "Retried", name: "retry", total: entries.length, progress, report }, async (step) => {
+    for (let at = 0; at < entries.length; ) {
+      const size = await pace.wait(BATCH);
+      const response = await step(() => retryStep(operation, { queue, kind, entries: entries.slice(at, at + size) }));
+      pace.count(response.count);
+      at += size;
+    }
+  });
 }
 
-/** Returns the sentence that sums up these responses. Throws it if nothing was changed. */
-function report(verb, steps) {
-  const sum = (field) => steps.reduce((total, step) => total + (step[field] ?? 0), 0);
-  const [changed, skipped] = [sum("count"), sum("skipped")];
-  const why = steps.findLast((step) => step.explanation)?.explanation;
+/** Returns the sentence that sums up a bulk change. Throws it if nothing was changed. */
+function report(tally) {
+  const { changed, skipped, why } = tally;
   if (!changed && !skipped) {
     throw new Error("No message matches any more, so nothing was changed.");
   }
-  const outcome = `${verb} ${some(changed, "message")}.${skipped ? ` ${count(skipped)} skipped because ${why}` : ""}`;
-  if (skipped && !changed) {
+  const outcome = `${outcomeOf(tally)}${skipped ? ` ${count(skipped)} skipped because ${why}` : ""}`;
+  if (!changed) {
     throw new Error(outcome);
   }
   return outcome;
 }
 
-export const retryFailed = (queue, which) => change("failed-retry", "Retried", queue, which);
-export const deleteFailed = (queue, which) => change("failed-delete", "Deleted", queue, which);
+export const retryFailed = (queue, which, options) => change("failed-retry", "Retried", queue, which, options);
+export const deleteFailed = (queue, which, options) => change("failed-delete", "Deleted", queue, which, options);
 
 const VERBS = { retry: "Retrying", park: "Parked", delete: "Deleted" };
-export const changeRetrying = (queue, kind, which) => change("retrying-change", VERBS[kind], queue, { ...which, kind });
+export const changeRetrying = (queue, kind, which, options) =>
+  change("retrying-change", VERBS[kind], queue, { ...which, kind }, options);
 
 /** Retry the dead parts of a bundle. The walk goes by their ids, so a part that dies again is not met twice. */
-export async function retryParts(queue, bundle) {
-  const steps = [];
+async function retryEachPart(queue, bundle, step) {
   for (let dead_after = "0".repeat(32); dead_after; ) {
     const { parts = [] } = await call("bundle-show", { queue, bundle, dead_after, limit: BATCH });
     for (const source of new Set(parts.map((part) => part.died_in))) {
       const entries = parts.filter((part) => part.died_in === source).map(({ id }) => ({ id }));
-      steps.push(
+      await step(() =>
         source
-          ? await call("failed-retry", { queue: source, entries })
+          ? call("failed-retry", { queue: source, entries })
           : { skipped: entries.length, explanation: "its queue is frozen" },
       );
     }
     dead_after = parts.length === BATCH && parts.at(-1).id !== dead_after && parts.at(-1).id;
   }
-  return report("Retried", steps);
 }
+
+export const retryParts = (queue, bundle, options) =>
+  bulk({ verb: "Retried", report, ...options }, (step) => retryEachPart(queue, bundle, step));

@@ -12,14 +12,14 @@ import { vary } from "./route.js";
 /** A retry that is due counts as ready, so `retrying` alone does not tell. */
 export const mayHaveRetries = (queue) => Boolean(queue.retrying || (queue.ready && queue.failed));
 
-async function change(queue, kind, which) {
-  const outcome = await changeRetrying(queue.name, kind, which);
+async function change(queue, kind, which, options) {
+  const outcome = await changeRetrying(queue.name, kind, which, options);
   vary({ error: "" });
   return outcome;
 }
 
-/** The buttons for the messages that `which` selects. `what` names them, and `noun` is their word in a button. */
-function buttons(queue, which, what, noun) {
+/** The buttons for the messages that `which` selects. `what` names them, `total` is their number, and `noun` is their word in a button. */
+function buttons(queue, which, { what, total }, noun) {
   const retryGradually = () =>
     ask({
       title: `Retry ${what}?`,
@@ -34,7 +34,7 @@ function buttons(queue, which, what, noun) {
       title: `Park ${what}?`,
       text: "They are not retried any more. They stay in this queue as dead letters, until you retry or delete them.",
       action: "Park",
-      act: () => change(queue, "park", { ...which, include_ready: true }),
+      act: (_, progress) => change(queue, "park", { ...which, include_ready: true }, { total, progress }),
     });
   const remove = () =>
     ask({
@@ -43,10 +43,10 @@ function buttons(queue, which, what, noun) {
       confirm: which.all && queue.name,
       danger: true,
       action: "Delete",
-      act: () => change(queue, "delete", which),
+      act: (_, progress) => change(queue, "delete", which, { total, progress }),
     });
   return [
-    button(`Retry ${noun} now`, () => change(queue, "retry", which)),
+    button(`Retry ${noun} now`, (progress) => change(queue, "retry", which, { total, progress })),
     button("Retry at a rate", retryGradually),
     button(`Park ${noun}`, park),
     button(`Delete ${noun}`, remove, "danger"),
@@ -62,6 +62,7 @@ export async function retrying(queue, view) {
     messages(queue, view),
   ]);
   const manages = errors?.groups?.length > 0 && may("manage", name) && !view.task;
+  const counted = manages && describeCounted(errors, "", "message");
   return [
     errors && groupTable(errors, view, "message", manages && ((...group) => buttons(queue, ...group, "these"))),
     manages &&
@@ -70,8 +71,8 @@ export async function retrying(queue, view) {
         "div",
         { class: "row filters", id: "all" },
         narrowing
-          ? buttons(queue, narrowing, describeCounted(errors, "", "message"), "matching")
-          : buttons(queue, { all: true }, `all retries of ${name} (${describeCounted(errors, "", "message")})`, "all"),
+          ? buttons(queue, narrowing, counted, "matching")
+          : buttons(queue, { all: true }, { ...counted, what: `all retries of ${name} (${counted.what})` }, "all"),
       ),
     list,
   ];

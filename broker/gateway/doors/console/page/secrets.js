@@ -7,7 +7,7 @@ const random = (length) => crypto.getRandomValues(new Uint8Array(length));
 
 function subtle() {
   if (!crypto.subtle) {
-    throw new Error("A browser does this only over https or on localhost. The tool can do it: holdfast user --help.");
+    throw new Error("A browser does this only over https or on localhost. The CLI can do it: holdfast user --help.");
   }
   return crypto.subtle;
 }

@@ -1,4 +1,5 @@
 // The settings of queues, and the labels of queues and topics.
+import { bulk } from "./bulk.js";
 import { call, everything, gradually, may, request, when } from "./call.js";
 import { ask, readPairs } from "./dialog.js";
 import { node } from "./dom.js";
@@ -116,7 +117,11 @@ async function changeAll(prefix, attributes, previewed) {
     throw new Error(`No queue has the prefix ${prefix}.`);
   }
   const losses = await lossesOf(queues, attributes, previewed);
-  const set = ({ name }) => call("queue-set", { queue: name, attributes, force: losses.has(name) });
+  const set = async ({ name }) => {
+    await call("queue-set", { queue: name, attributes, force: losses.has(name) });
+    return { count: 1 };
+  };
+  const work = (step) => gradually(queues, (queue) => step(() => set(queue)));
   ask({
     title: `Change ${some(queues.length, "queue")}?`,
     text: [
@@ -126,7 +131,7 @@ async function changeAll(prefix, attributes, previewed) {
     ],
     confirm: prefix || "*",
     action: "Change the queues",
-    act: (_, progress) => gradually(queues, set, progress).then(() => `Changed ${some(queues.length, "queue")}.`),
+    act: (_, progress) => bulk({ verb: "Changed", noun: "queue", total: queues.length, progress }, work),
   });
 }
 
@@ -181,9 +186,8 @@ export function labelSection(labels = {}, store) {
 
 export async function settings(queue) {
   const manages = may("manage", queue.name);
-  const { policies = [] } = may("cluster")
-    ? await call("policy-list", { queue: queue.name }).catch(when(["AccessDenied"], {}))
-    : {};
+  const { policies = [] } =
+    manages || may("cluster") ? await call("policy-list", { queue: queue.name }).catch(when(["AccessDenied"], {})) : {};
   const policyOf = ({ name }) => policies.findLast(({ attributes }) => name in attributes);
   const policy = (setting, one = policyOf(setting)) =>
     one

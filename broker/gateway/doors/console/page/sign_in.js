@@ -3,8 +3,8 @@ import { perform } from "./action.js";
 import { me, session } from "./call.js";
 import { field } from "./dialog.js";
 import { node } from "./dom.js";
-import { sentence } from "./format.js";
 import { notice, soft } from "./parts.js";
+import { errorText } from "./wording.js";
 
 export function signInForm(then) {
   const onsubmit = (event) => {
@@ -12,12 +12,11 @@ export function signInForm(then) {
     event.preventDefault();
     const signIn = async () => {
       error.replaceChildren();
-      await session("POST", Object.fromEntries(new FormData(event.target)));
+      const { user, password, token } = Object.fromEntries(new FormData(event.target));
+      await session("POST", { user: user.trim(), password, token: token.trim() });
       await then();
     };
-    perform(event.target.querySelector("button"), signIn).catch((refusal) =>
-      error.replaceChildren(sentence(refusal.message)),
-    );
+    perform(event.target.querySelector("button"), signIn).catch((refusal) => error.replaceChildren(errorText(refusal)));
   };
   return node(
     "form",

@@ -1,5 +1,5 @@
 // Topics, and the queues that subscribe to them.
-import { byName, call, gradually, may, visible, when } from "./call.js";
+import { byName, call, gradually, may, me, visible, when } from "./call.js";
 import { send } from "./compose.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
@@ -9,7 +9,8 @@ import { timers, topicSettings, undecided } from "./held.js";
 import { withRates } from "./history.js";
 import { history, historyScope } from "./kept.js";
 import { badge, button, card, cards, filter, link, notice, PAGE_ROWS, pager, soft, tabBar, table } from "./parts.js";
-import { go } from "./route.js";
+import { address, go } from "./route.js";
+import { survey } from "./survey.js";
 
 const SEARCHED_TOPICS = 200; // for one page of a queue's subscriptions
 const show = (name) => call("topic-show", { topic: name, limit: 0 });
@@ -145,6 +146,32 @@ async function pageOfTopics({ find = "", after = "" }, limit) {
   return { items: found.slice(0, limit), next: (more || found.length > limit) && found[limit - 1].name };
 }
 
+const seesTopic = (name) => ["view", "send", "schedule"].some((right) => may(right, name));
+
+/** The queue of a consumer group is named TOPIC:GROUP, and `view` on it opens the topic's history. */
+function historyLink(queue) {
+  const name = /^(.+):[^.:*][^:*]*$/.exec(queue)?.[1];
+  const href = address("topic", name, { tab: "history", group: queue });
+  return (
+    name &&
+    !seesTopic(name) &&
+    may("view", queue) &&
+    soft(`If ${queue} is a consumer group, see the `, node("a", { href }, `history of ${name}`), ".")
+  );
+}
+
+/** The page for a user who may look into a group of the topic, but not at the topic itself. */
+async function historyOnly(name, view) {
+  const groups = [
+    view.group,
+    ...me.grants.map(({ scope }) => scope),
+    ...((await survey()) ?? []).map((one) => one.name),
+  ];
+  const queue = groups.find((one) => one?.startsWith(`${name}:`) && !/:\.|\*$/.test(one) && may("view", one));
+  const info = { name, keep: true, subscriptions: [{ queue }] };
+  return queue && { title: `Topic ${name}`, content: node("div", { id: "tab" }, await history(info, view)) };
+}
+
 /** The tab of a queue. Only topics know their subscriptions, so each is asked. */
 export async function topicsOf({ name: queue }, { after }) {
   const { items, next } = await pageOfTopics({ after }, SEARCHED_TOPICS);
@@ -161,6 +188,7 @@ export async function topicsOf({ name: queue }, { after }) {
         button("Subscribe to a topic", () => subscribe({ queue })),
       ),
     subscriptionTable(own, "topic", "No subscriptions. Subscribe to a topic to get a copy of its messages."),
+    historyLink(queue),
     soft(`Searched ${some(items.length, "topic")}. The page does not refresh while this tab is open.`),
     pager(next),
   ];
@@ -181,6 +209,10 @@ const subscriptions = (one) => [
 ];
 
 export async function topic(name, view) {
+  const limited = !seesTopic(name) && (await historyOnly(name, view));
+  if (limited) {
+    return limited;
+  }
   const [one] = withRates("topic", (await show(name)).topics);
   const manages = may("manage", name);
   const holds = manages && !one.frozen_at;
@@ -247,6 +279,7 @@ export async function topics(_, view) {
           ["Created", ({ created_at }) => time(created_at), "number"],
         ],
       }),
+      me.grants.map(({ scope }) => historyLink(scope)),
       pager(next),
     ],
   };

@@ -131,7 +131,8 @@ function grant(user, old) {
   ask({
     title: old ? `Permissions of ${user} on ${old.scope}` : `Grant permissions to ${user}`,
     text: [
-      "These replace the permissions for the same scope immediately. Clear all boxes to revoke them.",
+      "These replace the permissions for the same scope immediately.",
+      old && " Clear all boxes to revoke them.",
       ownWarning(user),
     ],
     fields: [
@@ -152,6 +153,9 @@ function grant(user, old) {
     action: "Set permissions",
     act: (given) => {
       const rights = Object.entries(RIGHTS).reduce((sum, [name, bit]) => sum + (given[name] ? bit : 0), 0);
+      if (!old && rights === 0) {
+        throw new Error("Choose at least one permission.");
+      }
       const fields = { user, scope: old?.scope ?? given.scope, rights };
       return withDependents(fields, async (on_dependents) => {
         await call("grant-set", { ...fields, on_dependents });
