@@ -6,7 +6,7 @@ const { MARKUP } = require("../reader.js");
 exports.a_topic_gives_its_queues_copies = async (reader) => {
   await reader.open("topics");
   await reader.does("Create topic", { topic: "news" }, "Created news");
-  await reader.does("Publish", { body: "refused" }, "no subscription", "dialog [role=alert]");
+  await reader.does("Publish", { body: "refused" }, "No queue subscribes", "dialog [role=alert]");
   await reader.press("Close");
   await reader.does("Subscribe a queue", { queue: "many/0020", filter: "red" }, "Subscribed");
   await reader.does("Publish", { body: "lost" }, "no subscription matched");
