@@ -206,11 +206,12 @@ void draw_counts_print(const struct draw_counts *c)
     }
 }
 
-/* The leader answers the dry run of a change of settings itself. */
+/* The leader answers the dry run of a change of settings itself, and deals with a user's dependents. */
 static bool is_never_logged(enum op_code op, const struct field *f)
 {
-    return f->number == FIELD_DRY_RUN && (op == OP_QUEUE_SET || op == OP_POLICY_SET ||
-                                          op == OP_TOPIC_SET || op == OP_TOPIC_HISTORY);
+    return f->number == FIELD_ON_DEPENDENTS ||
+           (f->number == FIELD_DRY_RUN && (op == OP_QUEUE_SET || op == OP_POLICY_SET ||
+                                           op == OP_TOPIC_SET || op == OP_TOPIC_HISTORY));
 }
 
 static uint32_t missing_fields(enum op_code op, const uint64_t *at,

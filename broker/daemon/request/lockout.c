@@ -430,7 +430,12 @@ int lockout_check_caller(const struct dispatch *d, const struct dispatch_session
 void lockout_forget(struct dispatch *d)
 {
     while (d->lockouts != NULL) {
-        turn_cancel(&d->turn, &d->lockouts->request.turn);
-        interrupt(d->lockouts, HF_E_CLOSED);
+        struct lockout *l = d->lockouts;
+
+        turn_cancel(&d->turn, &l->request.turn);
+        release(l);
+        request_unlink(&l->request);
+        audit_end(l->request.audit, HF_E_CLOSED);
+        free(l);
     }
 }

@@ -6,14 +6,20 @@ import itertools
 import json
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import tenants
 from servers import NODE, OPERATIONS, ROOT, WORK, Audit, Text, api, connect, grant, holdfast, native, pack, root
-from support import PATIENCE
+from support import PATIENCE, until
 
 URL = "http://app.test/jobs"
 REMOVE, KEEP = "--remove-dependents", "--keep-dependents"
+
+
+def is_awaited(queue: str) -> bool:
+    connections = root("CONNECTION_LIST", limit=1000)["connections"]
+    return any(use.get("queue") == queue and use["credit"] for one in connections for use in one.get("uses", []))
 
 
 class Dependents(tenants.Tenant):
@@ -138,6 +144,23 @@ class Dependents(tenants.Tenant):
         self.assertEqual(status, "HasDependents")
         self.assertRegex(response["message"], f"{self.b('q')}: it cannot be removed .*policy")
         self.assertIn(self.b("*"), self.rights())
+
+    def test_a_receive_that_waits_gets_nothing_afterwards(self) -> None:
+        endings: tuple[tuple[str, dict[str, object]], ...] = (
+            ("GRANT_SET", {"scope": self.b("*"), "rights": 0}),
+            ("TOKEN_REVOKE", {"name": "walk"}),
+            ("USER_SET", {"disabled": True}),
+        )
+        for operation, fields in endings:
+            queue, token = self.b(operation), tenants.new_user(self.user)["secret"]
+            grant(self.user, self.b("*"), "receive")
+            root("QUEUE_CREATE", queue=queue)
+            with ThreadPoolExecutor(1) as pool:
+                waiting = pool.submit(api, "RECEIVE", token, queues=[queue], wait="20s")
+                until(lambda queue=queue: is_awaited(queue), "the receive waits")
+                root(operation, user=self.user, **fields)
+                root("SEND", queue=queue, entries=[{"body": "new"}])
+                self.assertNotIn("messages", waiting.result()[1], operation)
 
     def apply(self, users: list[dict[str, Any]], *flags: str) -> int:
         (WORK / "users.json").write_text(json.dumps({"users": users}))

@@ -295,6 +295,20 @@ static void records_are_those_of_the_request(void **state)
     assert_int_equal(command_records(&r), 1);
 }
 
+static void ending_access_needs_no_room(void **state)
+{
+    struct op_request user = {.op = OP_USER_SET};
+    struct op_request grant = {.op = OP_GRANT_SET, .grant_set.rights = RIGHT_SEND};
+
+    (void)state;
+    assert_true(command_needs_room(&user));
+    assert_true(command_needs_room(&grant));
+    user.user_set.disabled = true;
+    grant.grant_set.rights = 0;
+    assert_false(command_needs_room(&user));
+    assert_false(command_needs_room(&grant));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +324,7 @@ int main(void)
         cmocka_unit_test(fire_without_a_limit_has_the_largest),
         cmocka_unit_test(fire_with_a_wrong_limit_is_refused),
         cmocka_unit_test(records_are_those_of_the_request),
+        cmocka_unit_test(ending_access_needs_no_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
