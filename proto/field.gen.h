@@ -409,6 +409,11 @@
     X(MISSING, 742, "missing", "uint") \
     X(GROUPS, 780, "groups", "maps") \
     X(ON_DEPENDENTS, 800, "on_dependents", "uint") \
+    X(CHECKPOINT, 840, "checkpoint", "bytes") \
+    X(PAUSE_GROUP, 841, "pause_group", "bool") \
+    X(MAX_FAILURES, 842, "max_failures", "uint") \
+    X(KINDS, 843, "kinds", "maps") \
+    X(UNSERVED, 844, "unserved", "maps") \
     X(MEANS, 900, "means", "uint") \
     X(REQUIRE_SUCCESS, 901, "require_success", "bool") \
     X(STUCK, 902, "stuck", "bool") \

@@ -1116,6 +1116,24 @@ HF_API int hf_extend_with_progress(struct hf_client *client, const char *queue,
                                    const char *progress, struct hf_settle_result *result,
                                    struct hf_error *error);
 
+#define HF_CHECKPOINT_MAX 4096
+
+/* As hf_extend, and save a checkpoint of at most HF_CHECKPOINT_MAX bytes, which the job's later
+ * attempts get. An empty one removes it. If the lease was lost, the call fails and saves nothing.
+ * HF_E_TOO_LARGE. */
+HF_API int hf_extend_with_checkpoint(struct hf_client *client, const char *queue,
+                                     struct hf_bytes receipt, int64_t lease_ms,
+                                     struct hf_bytes checkpoint,
+                                     struct hf_settle_result *result, struct hf_error *error);
+/* The last checkpoint of a received message; its data is NULL if there is none. It is borrowed from
+ * `messages`. */
+HF_API struct hf_bytes hf_message_checkpoint(const struct hf_messages *messages, size_t which);
+/* As hf_release, but the message's whole group waits for the delay. hf_queue_resume_group ends that
+ * pause early. */
+HF_API int hf_release_and_pause_group(struct hf_client *client, const char *queue,
+                                      struct hf_bytes receipt, int64_t delay_ms,
+                                      struct hf_settle_result *result, struct hf_error *error);
+
 /* From HF_JOB_DEAD on, the job has ended. */
 enum hf_job_state {
     HF_JOB_UNKNOWN = 0, /* It was never sent to this queue, or has been forgotten. */
@@ -1173,6 +1191,9 @@ struct hf_jobs {
     size_t count;
     struct hf_bytes cursor; /* hf_job_list: go on from here; absent at the end */
 };
+
+/* The last checkpoint of a job that is still in its queue. It is borrowed from `jobs`. */
+HF_API struct hf_bytes hf_job_checkpoint(const struct hf_jobs *jobs, size_t which);
 
 HF_API void hf_jobs_free(struct hf_jobs *jobs);
 
@@ -1730,6 +1751,21 @@ HF_API int hf_consumer_set_result(struct hf_consumer *consumer, struct hf_bytes 
  * lease, at most once a second. HF_E_MESSAGE_NOT_FOUND. */
 HF_API int hf_consumer_set_progress(struct hf_consumer *consumer, struct hf_bytes receipt,
                                     const char *text);
+/* Inside on_message: the checkpoint that an earlier attempt has saved; its data is NULL if there is
+ * none. It is borrowed like the message. */
+HF_API struct hf_bytes hf_consumer_checkpoint(const struct hf_consumer *consumer);
+/* Save a checkpoint, as hf_extend_with_checkpoint does. The value is copied. If this returns HF_OK,
+ * `done` runs exactly once, and its error tells whether the cluster has stored the value. After
+ * hf_consumer_stop, release the job there, and another worker resumes it.
+ * HF_E_IN_USE: the job's previous checkpoint is still being saved. HF_E_TOO_LARGE.
+ * HF_E_MESSAGE_NOT_FOUND: the delivery is not held. */
+HF_API int hf_consumer_save_checkpoint(struct hf_consumer *consumer, struct hf_bytes receipt,
+                                       struct hf_bytes checkpoint,
+                                       void (*done)(void *ctx, const struct hf_error *error),
+                                       void *ctx);
+/* Settle the delivery as hf_release_and_pause_group does. HF_E_MESSAGE_NOT_FOUND. */
+HF_API int hf_consumer_pause_group(struct hf_consumer *consumer, struct hf_bytes receipt,
+                                   int64_t delay_ms);
 /* Fetch up to `count` messages more than may be worked on (256 in all), so that short work
  * need not wait for the next message. Their leases are kept. One that has waited for 2 s is
  * released, for others to take, and the count is 0 again. Nothing is fetched ahead from a
@@ -2003,6 +2039,11 @@ HF_API int hf_topic_set_with(struct hf_client *client, const char *topic,
  * no part may be pending. Fails with BundleEnded if it was cancelled or abandoned. */
 HF_API int hf_bundle_release(struct hf_client *client, const char *queue,
                              const char *bundle, struct hf_error *error);
+
+/* End the pause of a group, which a release with `pause_group` has begun. A group
+ * that is not paused is not an error. */
+HF_API int hf_queue_resume_group(struct hf_client *client, const char *queue,
+                                 const char *group, struct hf_error *error);
 /* END functions */
 
 #ifdef __cplusplus

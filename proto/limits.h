@@ -25,6 +25,8 @@
 #define LIMIT_LABELS_BYTES 32768u       /* all of them, with their names */
 #define LIMIT_TOPIC_LABELS_BYTES 4096u  /* of a topic, and of each subscription */
 #define LIMIT_FILTER 1024u
+#define LIMIT_RECEIVE_FILTER 16384u     /* the filter of a receive, from level 11 on */
+#define LIMIT_RECEIVE_TAGS 256u         /* tags in such a filter, if it exceeds LIMIT_FILTER */
 #define LIMIT_WHERE 4096u               /* a filter expression */
 #define LIMIT_WHERE_DEPTH 32u           /* its brackets inside each other */
 #define LIMIT_WHERE_SEARCHED 65536u     /* of one message that it searches or compares */
@@ -37,6 +39,10 @@
 #define LIMIT_ERROR 2048u               /* the reason of a failure; longer ones lose their middle */
 #define LIMIT_RESULT 65536u             /* the result of a job */
 #define LIMIT_PROGRESS 256u             /* the progress of a job; a longer text is cut */
+#define LIMIT_CHECKPOINT 4096u          /* the checkpoint of a job */
+#define LIMIT_KINDS 1024u               /* pairs of a queue and a tag whose runs a node counts */
+#define LIMIT_QUEUE_KINDS 256u          /* those of one queue */
+#define LIMIT_UNSERVED_TAGS 8u          /* tags without a consumer that EXPLAIN names */
 #define LIMIT_JOB_ATTEMPTS 5u           /* attempts that are kept of one job */
 #define LIMIT_JOB_WAITS 768u            /* requests of one connection that wait for jobs */
 #define LIMIT_ACTOR 64u                 /* consumer or producer name */

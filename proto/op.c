@@ -1214,6 +1214,24 @@ static int check_queues(struct decode *d, const struct slice *queues, uint32_t c
     return HF_OK;
 }
 
+static int check_job_control(struct decode *d, enum settle_kind kind,
+                             const struct op_settle_entry *entry)
+{
+    if (entry->checkpoint.data != NULL && (kind != SETTLE_EXTEND || entry->delay.value == 0)) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "checkpoint",
+                      "is not allowed here: it applies only to an extend by more than 0");
+    }
+    if (entry->pause_group && (kind != SETTLE_RELEASE || !entry->delay.set)) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "pause_group",
+                      "is not allowed here: it applies only to a release with a delay");
+    }
+    if (entry->max_failures != 0 && kind != SETTLE_FAIL) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "max_failures",
+                      "is not allowed here: it applies only to fail");
+    }
+    return HF_OK;
+}
+
 static int check_settle_entry(struct decode *d, enum settle_kind kind,
                               const struct op_settle_entry *entry)
 {
@@ -1264,7 +1282,15 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
     if (entry->reason.data != NULL && kind == SETTLE_RELEASE && d->needs < 5) {
         d->needs = 5;
     }
-    return HF_OK;
+    return check_job_control(d, kind, entry);
+}
+
+/* A node below level 11 cannot read a longer filter from the log. */
+static void note_long_filter(struct decode *d, struct slice filter)
+{
+    if (filter.len > LIMIT_FILTER && d->needs < 11) {
+        d->needs = 11;
+    }
 }
 
 static int check_settle(struct decode *d, const struct op_settle *settle)
@@ -1291,6 +1317,10 @@ static int check_settle(struct decode *d, const struct op_settle *settle)
         rc = check_settle_entry(d, settle->kind, &settle->entries[i]);
         if (rc != HF_OK) {
             return rc;
+        }
+        if (settle->any_delivery && settle->entries[i].checkpoint.data != NULL) {
+            return refuse(d, HF_E_INVALID_ARGUMENT, "checkpoint",
+                          "is not allowed with any_delivery: only the latest delivery may save one");
         }
     }
     d->list = NULL;
@@ -1753,6 +1783,7 @@ static int check_request(struct decode *d, struct op_request *request)
     case OP_SEND:
         return check_send(d, &request->send);
     case OP_RECEIVE:
+        note_long_filter(d, request->receive.filter);
         return check_queues(d, request->receive.queues, request->receive.queue_count);
     case OP_SETTLE:
         return check_settle(d, &request->settle);
@@ -1765,6 +1796,7 @@ static int check_request(struct decode *d, struct op_request *request)
     case OP_GET:
         return check_get(d, &request->get);
     case OP_SUBSCRIBE:
+        note_long_filter(d, request->subscribe.filter);
         return request->subscribe.credit > 0 || request->subscribe.report_cancels
                    ? HF_OK
                    : refuse(d, HF_E_INVALID_ARGUMENT, "credit",

@@ -119,6 +119,8 @@
     X(BUNDLE_SHOW, 117, READ) \
     X(BUNDLE_LIST, 118, READ) \
     X(BUNDLE_RELEASE, 119, LOGGED) \
+    X(QUEUE_RESUME_GROUP, 120, LOGGED) \
+    X(QUEUE_KINDS, 121, READ) \
     X(RECEIVE_WITHDRAW, 127, OTHER)
 
 #define OP_AUDITED_MAP(X) \
@@ -172,7 +174,8 @@
     X(RECUR_RUN) \
     X(RECOVER) \
     X(BUNDLE_CANCEL) \
-    X(BUNDLE_RELEASE)
+    X(BUNDLE_RELEASE) \
+    X(QUEUE_RESUME_GROUP)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
  * ack. */
@@ -761,7 +764,8 @@ struct op_receive {
     /* 16 random bytes, such as a UUID. Repeating the request with the same value
      * returns the same messages and receipts, if nothing has changed; 16 bytes */
     struct slice attempt;
-    struct slice filter; /* tag filter; absent = every message; 0..LIMIT_FILTER bytes */
+    /* tag filter; absent = every message; 0..LIMIT_RECEIVE_FILTER bytes */
+    struct slice filter;
     /* 16 random bytes, such as a UUID, that name a consumer session. HEARTBEAT
      * extends all leases of a session together; 16 bytes */
     struct slice session;
@@ -832,6 +836,15 @@ struct op_settle_entry {
     /* the job's error; a longer string loses its middle. Only for ack, and ignored
      * without `means`; 0..LIMIT_ERROR bytes */
     struct slice last_error;
+    /* a value that the job's later attempts get; an empty one removes it. Only for
+     * an extend by more than 0, and not with `any_delivery`; 0..LIMIT_CHECKPOINT
+     * bytes */
+    struct slice checkpoint;
+    /* the message's whole group waits for `delay`. Only for a release with `delay` */
+    bool pause_group;
+    /* dead-letter the message if it now has this many failures. The queue's own
+     * limit applies too. Only for fail; 1..1000000 */
+    uint32_t max_failures;
 };
 
 struct op_settle {
@@ -1085,7 +1098,8 @@ struct op_subscribe {
     /* length of each lease in ms; absent = the queue's `lease`; 0 = the lease ends
      * at once; 0..LIMIT_LEASE_MAX_MS */
     struct optional_ms lease;
-    struct slice filter; /* tag filter; absent = every message; 0..LIMIT_FILTER bytes */
+    /* tag filter; absent = every message; 0..LIMIT_RECEIVE_FILTER bytes */
+    struct slice filter;
     /* 16 random bytes, such as a UUID, that name a consumer session. HEARTBEAT
      * extends all leases of a session together; 16 bytes */
     struct slice session;
@@ -1407,8 +1421,8 @@ struct op_receive_cancel {
 
 struct op_queue_groups {
     struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
-    /* only this group; the list is empty if it has no message that counts;
-     * 1..LIMIT_GROUP bytes */
+    /* only this group; the list is empty if it is not paused and has no message that
+     * counts; 1..LIMIT_GROUP bytes */
     struct slice group;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
@@ -2033,6 +2047,15 @@ struct op_bundle_release {
     struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
 };
 
+struct op_queue_resume_group {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice group; /* name of the group; 1..LIMIT_GROUP bytes */
+};
+
+struct op_queue_kinds {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+};
+
 struct op_receive_withdraw {
     uint64_t request_id; /* id of the request that waits */
 };
@@ -2266,7 +2289,8 @@ struct op_queue_info {
     int64_t rate_limited_until;
     /* ms spent at the limit of `rate` since the queue was created */
     uint64_t rate_limited_ms;
-    uint64_t rate_limited_groups; /* groups that must wait for `group_rate` */
+    /* groups that must wait for `group_rate`, or are paused */
+    uint64_t rate_limited_groups;
     /* its dead letters: parked messages, and those in its dead-letter queue that
      * came from it */
     uint64_t dead;
@@ -2464,6 +2488,9 @@ struct op_message {
     struct slice bundle; /* the bundle that it is a part of */
     struct slice bundle_queue; /* the queue of that bundle */
     uint32_t crashes; /* number of its crashes in a row */
+    /* only in a message that was received: the last checkpoint that an attempt has
+     * saved; 0..LIMIT_CHECKPOINT bytes */
+    struct slice checkpoint;
 };
 
 struct op_receive_reply {
@@ -2819,6 +2846,8 @@ struct op_group_info {
     /* Unix ms until which `group_rate` holds the group back; 0 or absent = it does
      * not */
     int64_t rate_limited_until;
+    /* Unix ms until which the group is paused; 0 or absent = it is not */
+    int64_t paused_until;
 };
 
 struct op_queue_groups_reply {
@@ -2963,6 +2992,10 @@ struct op_topic_decide_reply {
     bool already; /* an earlier request made the same decision */
 };
 
+struct op_unserved_kind {
+    struct slice tag; /* the tag of these jobs */
+};
+
 struct op_explain_reply {
     /* a stable word for programs, such as `scheduled` or `no_consumer` */
     struct slice reason;
@@ -2995,6 +3028,10 @@ struct op_explain_reply {
     struct slice cursor;
     /* number of messages that this request has visited in that search */
     uint64_t searched;
+    /* without `id` and `key`: up to 8 kinds of ready jobs that no consumer's filter
+     * matches, if there are consumers; 0..LIMIT_UNSERVED_TAGS */
+    struct op_unserved_kind *unserved;
+    uint32_t unserved_count;
 };
 
 struct op_error_count {
@@ -3148,6 +3185,8 @@ struct op_job {
     /* what the ack of a job that is done has carried; absent if there is none;
      * 0..LIMIT_RESULT bytes */
     struct slice result;
+    /* its last checkpoint, until it leaves the queue; 0..LIMIT_CHECKPOINT bytes */
+    struct slice checkpoint;
 };
 
 struct op_job_reply {
@@ -3219,6 +3258,23 @@ struct op_bundle_list_reply {
     struct op_bundle_info *bundles; /* the bundles; 0..LIMIT_LIST */
     uint32_t count;
     bool more; /* there are further bundles */
+};
+
+struct op_kind_info {
+    struct slice tag; /* the tag of these jobs */
+    uint64_t succeeded; /* acks that reported a success or no outcome */
+    /* attempts that failed, were rejected or parked, or whose expired lease counted
+     * a failure */
+    uint64_t failed;
+    /* attempts that an ack or a failure has ended, without expired leases */
+    uint64_t runs;
+    /* the sum of their run times, in ms from the delivery to its end */
+    uint64_t run_ms;
+};
+
+struct op_queue_kinds_reply {
+    struct op_kind_info *kinds; /* in the order of their tags; 0..LIMIT_QUEUE_KINDS */
+    uint32_t count;
 };
 
 #define OP_REQUEST_MEMBERS \
@@ -3332,6 +3388,8 @@ struct op_bundle_list_reply {
     struct op_bundle_show bundle_show; \
     struct op_bundle_list bundle_list; \
     struct op_bundle_release bundle_release; \
+    struct op_queue_resume_group queue_resume_group; \
+    struct op_queue_kinds queue_kinds; \
     struct op_receive_withdraw receive_withdraw;
 
 #define OP_REPLY_MEMBERS \
@@ -3386,6 +3444,7 @@ struct op_bundle_list_reply {
     struct op_job_reply job; /* JOB_STATUS, JOB_WAIT */ \
     struct op_job_list_reply job_list; /* JOB_LIST */ \
     struct op_bundle_reply bundle; /* BUNDLE_OPEN, BUNDLE_CLOSE, BUNDLE_CANCEL, BUNDLE_SHOW */ \
-    struct op_bundle_list_reply bundle_list; /* BUNDLE_LIST */
+    struct op_bundle_list_reply bundle_list; /* BUNDLE_LIST */ \
+    struct op_queue_kinds_reply queue_kinds; /* QUEUE_KINDS */
 
 #endif

@@ -802,7 +802,7 @@ static const struct field op_receive_fields[] = {
      .offset = offsetof(struct op_receive, attempt), .low = 16, .high = 16,
      .meaning = "16 random bytes, such as a UUID. Repeating the request with the same value returns the same messages and receipts, if nothing has changed"},
     {.number = FIELD_FILTER, .kind = KIND_TEXT,
-     .offset = offsetof(struct op_receive, filter), .high = LIMIT_FILTER,
+     .offset = offsetof(struct op_receive, filter), .high = LIMIT_RECEIVE_FILTER,
      .meaning = "[tag filter](#tag-filters); absent = every message"},
     {.number = FIELD_SESSION, .kind = KIND_BYTES,
      .offset = offsetof(struct op_receive, session), .low = 16, .high = 16,
@@ -906,6 +906,17 @@ static const struct field op_settle_entry_fields[] = {
      .flags = FIELD_CUT | FIELD_CUT_MIDDLE | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_settle_entry, last_error), .high = LIMIT_ERROR,
      .meaning = "the job's error; a longer string loses its middle. Only for ack, and ignored without `means`"},
+    {.number = FIELD_CHECKPOINT, .kind = KIND_BYTES,
+     .flags = FIELD_TOO_LARGE | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_settle_entry, checkpoint), .high = LIMIT_CHECKPOINT,
+     .meaning = "a [value](semantics.md#checkpoints) that the job's later attempts get; an empty one removes it. Only for an extend by more than 0, and not with `any_delivery`"},
+    {.number = FIELD_PAUSE_GROUP, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_settle_entry, pause_group), .high = 1,
+     .meaning = "the message's whole [group waits](semantics.md#pausing-a-group) for `delay`. Only for a release with `delay`"},
+    {.number = FIELD_MAX_FAILURES, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_settle_entry, max_failures), .low = 1,
+     .high = 1000000,
+     .meaning = "dead-letter the message if it now has this many failures. The queue's own limit applies too. Only for fail"},
 };
 
 static uint64_t op_settle_entry_present(const void *base)
@@ -920,7 +931,10 @@ static uint64_t op_settle_entry_present(const void *base)
            (uint64_t)(r->result.data != NULL) << 4 |
            (uint64_t)(r->progress.data != NULL) << 5 |
            (uint64_t)(r->means != 0) << 6 |
-           (uint64_t)(r->last_error.data != NULL) << 7;
+           (uint64_t)(r->last_error.data != NULL) << 7 |
+           (uint64_t)(r->checkpoint.data != NULL) << 8 |
+           (uint64_t)(r->pause_group) << 9 |
+           (uint64_t)(r->max_failures != 0) << 10;
 }
 
 static const struct record op_settle_entry_record = RECORD(op_settle_entry, 0x1U);
@@ -1448,7 +1462,7 @@ static const struct field op_subscribe_fields[] = {
      .offset = offsetof(struct op_subscribe, lease), .high = LIMIT_LEASE_MAX_MS,
      .meaning = "length of each lease in ms; absent = the queue's `lease`; 0 = the lease ends at once"},
     {.number = FIELD_FILTER, .kind = KIND_TEXT,
-     .offset = offsetof(struct op_subscribe, filter), .high = LIMIT_FILTER,
+     .offset = offsetof(struct op_subscribe, filter), .high = LIMIT_RECEIVE_FILTER,
      .meaning = "[tag filter](#tag-filters); absent = every message"},
     {.number = FIELD_SESSION, .kind = KIND_BYTES,
      .offset = offsetof(struct op_subscribe, session), .low = 16, .high = 16,
@@ -2259,7 +2273,7 @@ static const struct field op_queue_groups_fields[] = {
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
     {.number = FIELD_GROUP, .kind = KIND_TEXT,
      .offset = offsetof(struct op_queue_groups, group), .low = 1, .high = LIMIT_GROUP,
-     .meaning = "only this group; the list is empty if it has no message that counts"},
+     .meaning = "only this group; the list is empty if it is not paused and has no message that counts"},
     {.number = FIELD_LIMIT, .kind = KIND_U32,
      .offset = offsetof(struct op_queue_groups, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
@@ -3912,6 +3926,40 @@ static uint64_t op_bundle_release_present(const void *base)
            (uint64_t)(r->bundle.data != NULL) << 1;
 }
 
+static const struct field op_queue_resume_group_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_queue_resume_group, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_queue_resume_group, group), .low = 1,
+     .high = LIMIT_GROUP, .meaning = "name of the group"},
+};
+
+static uint64_t op_queue_resume_group_present(const void *base)
+{
+    const struct op_queue_resume_group *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->group.data != NULL) << 1;
+}
+
+static const struct field op_queue_kinds_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_queue_kinds, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+};
+
+static uint64_t op_queue_kinds_present(const void *base)
+{
+    const struct op_queue_kinds *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0;
+}
+
 static const struct field op_receive_withdraw_fields[] = {
     {.number = FIELD_REQUEST_ID, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
@@ -4557,7 +4605,7 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_RATE_LIMITED_GROUPS, .kind = KIND_U64,
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, rate_limited_groups),
-     .meaning = "groups that must wait for `group_rate`"},
+     .meaning = "groups that must wait for `group_rate`, or are paused"},
     {.number = FIELD_DEAD, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, dead),
      .meaning = "its dead letters: parked messages, and those in its dead-letter queue that came from it"},
@@ -5130,6 +5178,9 @@ static const struct field op_message_fields[] = {
     {.number = FIELD_CRASHES, .kind = KIND_U32,
      .offset = offsetof(struct op_message, crashes), .high = UINT32_MAX,
      .meaning = "number of its [crashes](semantics.md#crashes) in a row"},
+    {.number = FIELD_CHECKPOINT, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_message, checkpoint), .high = LIMIT_CHECKPOINT,
+     .meaning = "only in a message that was received: the last [checkpoint](semantics.md#checkpoints) that an attempt has saved"},
 };
 
 static uint64_t op_message_present(const void *base)
@@ -5169,7 +5220,8 @@ static uint64_t op_message_present(const void *base)
            (uint64_t)(r->suspect != 0) << 29 |
            (uint64_t)(r->bundle.data != NULL) << 30 |
            (uint64_t)(r->bundle_queue.data != NULL) << 31 |
-           (uint64_t)(r->crashes != 0) << 32;
+           (uint64_t)(r->crashes != 0) << 32 |
+           (uint64_t)(r->checkpoint.data != NULL) << 33;
 }
 
 static const struct record op_message_record = RECORD(op_message, 0x0U);
@@ -6301,6 +6353,10 @@ static const struct field op_group_info_fields[] = {
      .offset = offsetof(struct op_group_info, rate_limited_until), .low = INT64_MIN,
      .high = INT64_MAX,
      .meaning = "Unix ms until which `group_rate` holds the group back; 0 or absent = it does not"},
+    {.number = FIELD_PAUSED_UNTIL, .kind = KIND_I64, .flags = FIELD_TIME,
+     .offset = offsetof(struct op_group_info, paused_until), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms until which the group is [paused](semantics.md#pausing-a-group); 0 or absent = it is not"},
 };
 
 static uint64_t op_group_info_present(const void *base)
@@ -6314,7 +6370,8 @@ static uint64_t op_group_info_present(const void *base)
            (uint64_t)(r->retrying != 0) << 3 |
            (uint64_t)(r->parked != 0) << 4 |
            (uint64_t)(r->oldest_ready_ms != 0) << 5 |
-           (uint64_t)(r->rate_limited_until != 0) << 6;
+           (uint64_t)(r->rate_limited_until != 0) << 6 |
+           (uint64_t)(r->paused_until != 0) << 7;
 }
 
 static const struct record op_group_info_record = RECORD(op_group_info, 0x0U);
@@ -6763,6 +6820,22 @@ static uint64_t op_topic_decide_reply_present(const void *base)
            (uint64_t)(r->already) << 1;
 }
 
+static const struct field op_unserved_kind_fields[] = {
+    {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_unserved_kind, tag), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the tag of these jobs"},
+};
+
+static uint64_t op_unserved_kind_present(const void *base)
+{
+    const struct op_unserved_kind *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->tag.data != NULL) << 0;
+}
+
+static const struct record op_unserved_kind_record = RECORD(op_unserved_kind, 0x0U);
+
 static const struct field op_explain_reply_fields[] = {
     {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_explain_reply, reason), .high = LIMIT_FRAME_BYTES,
@@ -6819,6 +6892,11 @@ static const struct field op_explain_reply_fields[] = {
     {.number = FIELD_SEARCHED, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_explain_reply, searched),
      .meaning = "number of messages that this request has visited in that search"},
+    {.number = FIELD_UNSERVED, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_explain_reply, unserved),
+     .offset_more = offsetof(struct op_explain_reply, unserved_count),
+     .high = LIMIT_UNSERVED_TAGS, .record = &op_unserved_kind_record,
+     .meaning = "without `id` and `key`: up to 8 kinds of ready jobs that no consumer's filter matches, if there are consumers"},
 };
 
 static uint64_t op_explain_reply_present(const void *base)
@@ -6841,7 +6919,8 @@ static uint64_t op_explain_reply_present(const void *base)
            (uint64_t)(r->backlog_time != 0) << 12 |
            (uint64_t)(r->job_state != 0) << 13 |
            (uint64_t)(r->cursor.data != NULL) << 14 |
-           (uint64_t)(r->searched != 0) << 15;
+           (uint64_t)(r->searched != 0) << 15 |
+           (uint64_t)(r->unserved_count > 0) << 16;
 }
 
 static const struct field op_error_count_fields[] = {
@@ -7211,6 +7290,9 @@ static const struct field op_job_fields[] = {
     {.number = FIELD_RESULT, .kind = KIND_BYTES,
      .offset = offsetof(struct op_job, result), .high = LIMIT_RESULT,
      .meaning = "what the ack of a job that is done has carried; absent if there is none"},
+    {.number = FIELD_CHECKPOINT, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_job, checkpoint), .high = LIMIT_CHECKPOINT,
+     .meaning = "its last [checkpoint](semantics.md#checkpoints), until it leaves the queue"},
 };
 
 static uint64_t op_job_present(const void *base)
@@ -7234,7 +7316,8 @@ static uint64_t op_job_present(const void *base)
            (uint64_t)(r->last_error.data != NULL) << 13 |
            (uint64_t)(r->attempt_count > 0) << 14 |
            (uint64_t)(r->progress.data != NULL) << 15 |
-           (uint64_t)(r->result.data != NULL) << 16;
+           (uint64_t)(r->result.data != NULL) << 16 |
+           (uint64_t)(r->checkpoint.data != NULL) << 17;
 }
 
 static const struct record op_job_record = RECORD(op_job, 0x0U);
@@ -7429,6 +7512,54 @@ static uint64_t op_bundle_list_reply_present(const void *base)
            (uint64_t)(r->more) << 1;
 }
 
+static const struct field op_kind_info_fields[] = {
+    {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_kind_info, tag), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the tag of these jobs"},
+    {.number = FIELD_SUCCEEDED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_kind_info, succeeded),
+     .meaning = "acks that reported a success or no outcome"},
+    {.number = FIELD_FAILED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_kind_info, failed),
+     .meaning = "attempts that failed, were rejected or parked, or whose expired lease counted a failure"},
+    {.number = FIELD_RUNS, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_kind_info, runs),
+     .meaning = "attempts that an ack or a failure has ended, without expired leases"},
+    {.number = FIELD_RUN_MS, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_kind_info, run_ms),
+     .meaning = "the sum of their run times, in ms from the delivery to its end"},
+};
+
+static uint64_t op_kind_info_present(const void *base)
+{
+    const struct op_kind_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->tag.data != NULL) << 0 |
+           (uint64_t)(r->succeeded != 0) << 1 |
+           (uint64_t)(r->failed != 0) << 2 |
+           (uint64_t)(r->runs != 0) << 3 |
+           (uint64_t)(r->run_ms != 0) << 4;
+}
+
+static const struct record op_kind_info_record = RECORD(op_kind_info, 0x0U);
+
+static const struct field op_queue_kinds_reply_fields[] = {
+    {.number = FIELD_KINDS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_queue_kinds_reply, kinds),
+     .offset_more = offsetof(struct op_queue_kinds_reply, count),
+     .high = LIMIT_QUEUE_KINDS, .record = &op_kind_info_record,
+     .meaning = "in the order of their tags"},
+};
+
+static uint64_t op_queue_kinds_reply_present(const void *base)
+{
+    const struct op_queue_kinds_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0;
+}
+
 static const struct record requests[OP_NUMBERS] = {
     [OP_HELLO] = RECORD(op_hello, 0x3U),
     [OP_PING] = {.name = "ping"},
@@ -7542,6 +7673,8 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_BUNDLE_SHOW] = RECORD(op_bundle_show, 0x7U),
     [OP_BUNDLE_LIST] = RECORD(op_bundle_list, 0x5U),
     [OP_BUNDLE_RELEASE] = RECORD(op_bundle_release, 0x3U),
+    [OP_QUEUE_RESUME_GROUP] = RECORD(op_queue_resume_group, 0x3U),
+    [OP_QUEUE_KINDS] = RECORD(op_queue_kinds, 0x1U),
     [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw, 0x1U),
 };
 
@@ -7658,6 +7791,8 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_BUNDLE_SHOW] = RECORD(op_bundle_reply, 0x0U),
     [OP_BUNDLE_LIST] = RECORD(op_bundle_list_reply, 0x0U),
     [OP_BUNDLE_RELEASE] = {.name = "nothing"},
+    [OP_QUEUE_RESUME_GROUP] = {.name = "nothing"},
+    [OP_QUEUE_KINDS] = RECORD(op_queue_kinds_reply, 0x0U),
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 

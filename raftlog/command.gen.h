@@ -62,7 +62,8 @@
     X(BUNDLE_OPEN, bundle_open, 1, true) \
     X(BUNDLE_CLOSE, bundle_close, 8, true) \
     X(BUNDLE_CANCEL, bundle_cancel, 1, false) \
-    X(BUNDLE_RELEASE, bundle_release, 8, false)
+    X(BUNDLE_RELEASE, bundle_release, 8, false) \
+    X(QUEUE_RESUME_GROUP, queue_resume_group, 1, false)
 
 /* The highest level that any operation or field needs. */
 #define COMMAND_LEVEL_NEEDED 11u

@@ -178,6 +178,9 @@
  *      a TOPIC_SUBSCRIBE with a filter in another syntax needs `force` (rules/filter_doubt.h)
  *      a topic without a subscriber or a history rejects publishes, and keeps its due timers
  *      a leader ends a user's access only with a choice about its dependents; that choice is not logged
+ *      an extend with `checkpoint` (history/notes.h); a fail with `max_failures`
+ *      a release with `pause_group`, and the command QUEUE_RESUME_GROUP (lease/group_rate.h)
+ *      the filter of a receive can have LIMIT_RECEIVE_FILTER bytes
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

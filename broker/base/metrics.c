@@ -1,5 +1,6 @@
 /* metrics.c: plain numbers, and the exposition format of Prometheus. */
 #include "broker/base/metrics.h"
+#include "proto/encoding.h"
 #include "proto/health.h"
 #include "proto/run_buckets.h"
 
@@ -386,6 +387,72 @@ void metrics_retention(struct slice queue, int64_t retention_ms, bool is_first,
     label_clean(queue, label, sizeof label);
     text(out, "holdfast_queue_retention_seconds{queue=\"%s\"} %.3f\n", label,
          (double)retention_ms / 1000);
+}
+
+/* A tag can be any bytes, and two tags must never share a series. So what a label cannot hold is
+ * percent-encoded, and so is the percent sign. */
+static void label_of_tag(struct slice tag, char label[3 * LIMIT_TAG + 1])
+{
+    while (tag.len > 0) {
+        uint32_t code = 0;
+        unsigned len = encoding_utf8_next(tag, &code);
+
+        if (len == 0 || code < 0x20 || code == 0x7f || code == '"' || code == '\\' || code == '%') {
+            label += snprintf(label, 4, "%%%02X", tag.data[0]);
+            len = 1;
+        } else {
+            memcpy(label, tag.data, len);
+            label += len;
+        }
+        tag = slice_of(tag.data + len, tag.len - len);
+    }
+    *label = '\0';
+}
+
+enum kind_figure { KIND_DONE, KIND_FAILURES, KIND_RUNS, KIND_RUN_SECONDS, KIND_FIGURES };
+
+static void text_kind(struct op_buffer *out, const char *name, enum kind_figure figure,
+                      struct slice queue, const struct op_kind_info *kind)
+{
+    const uint64_t counts[KIND_FIGURES] = {kind->succeeded, kind->failed, kind->runs};
+    char label[LIMIT_QUEUE_NAME + 1];
+    char tag[3 * LIMIT_TAG + 1];
+
+    label_clean(queue, label, sizeof label);
+    label_of_tag(kind->tag, tag);
+    text(out, "holdfast_%s{queue=\"%s\",kind=\"%s\"} ", name, label, tag);
+    if (figure == KIND_RUN_SECONDS) {
+        text(out, "%.3f\n", (double)kind->run_ms / 1000);
+    } else {
+        text(out, "%" PRIu64 "\n", counts[figure]);
+    }
+}
+
+void metrics_kinds(const struct op_queue_list_reply *queues,
+                   const struct op_queue_kinds_reply *kinds, struct op_buffer *out)
+{
+    static const struct {
+        const char *name, *help;
+    } figures[KIND_FIGURES] = {
+        {"kind_done_total", "Jobs of a kind that were done, since this node loaded its state"},
+        {"kind_failed_total", "Failed attempts of a kind, since this node loaded its state"},
+        {"kind_runs_total", "Attempts of a kind that an ack or a failure has ended"},
+        {"kind_run_seconds_total", "Time from the delivery to the end of those attempts"},
+    };
+
+    for (enum kind_figure f = 0; f < KIND_FIGURES; f++) {
+        bool has_head = false;
+
+        for (uint32_t i = 0; i < queues->count; i++) {
+            if (!has_head && kinds[i].count > 0) {
+                metrics_head(out, figures[f].name, "counter", figures[f].help);
+                has_head = true;
+            }
+            for (uint32_t k = 0; k < kinds[i].count; k++) {
+                text_kind(out, figures[f].name, f, queues->queues[i].name, &kinds[i].kinds[k]);
+            }
+        }
+    }
 }
 
 void metrics_budgets(const struct op_policy_info *policies, uint32_t count, struct op_buffer *out)

@@ -178,6 +178,8 @@ struct metrics {
     X(queues_omitted, "omitted_queues", "Queues that have no metrics of their own")    \
     X(queues_omitted_waiting, "omitted_queues_with_backlog",                           \
       "Omitted queues that have ready messages or dead letters")                       \
+    X(kinds_uncounted, "kind_uncounted_total",                                         \
+      "Attempts that the metrics of kinds lack, because there were too many tags")     \
     X(armed, "timers", "Queues and waiting receives in the timing wheel")              \
     X(overdue_ms, "overdue_milliseconds",                                              \
       "How long the most overdue queue has waited to be fired")                        \
@@ -235,6 +237,9 @@ void metrics_token(struct slice user, struct slice token, int64_t expires_s, boo
 /* Append a queue's `retention`. `is_first`: begin with the metric's description. */
 void metrics_retention(struct slice queue, int64_t retention_ms, bool is_first,
                        struct op_buffer *out);
+/* Append the counts of each kind. `kinds` has one element for each of the queues. */
+void metrics_kinds(const struct op_queue_list_reply *queues,
+                   const struct op_queue_kinds_reply *kinds, struct op_buffer *out);
 /* Append what topics hold. */
 void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out);
 

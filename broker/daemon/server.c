@@ -804,6 +804,24 @@ static void server_budget_metrics(struct server *s, struct op_buffer *out)
     }
 }
 
+static void server_kind_metrics(struct server *s, const struct op_queue_list_reply *queues,
+                                struct op_buffer *out)
+{
+    struct op_queue_kinds_reply *kinds = arena_get(&s->arena, queues->count * sizeof *kinds);
+
+    for (uint32_t i = 0; kinds != NULL && i < queues->count; i++) {
+        const struct op_queue_kinds op = {.queue = queues->queues[i].name};
+        struct op_reply reply = {.op = OP_QUEUE_KINDS};
+
+        machine_queue_kinds(raftlog_machine(s->log), &op, &s->arena, &reply);
+        kinds[i] = reply.error.status == HF_OK ? reply.queue_kinds
+                                               : (struct op_queue_kinds_reply){0};
+    }
+    if (kinds != NULL) {
+        metrics_kinds(queues, kinds, out);
+    }
+}
+
 struct metric_tokens {
     struct op_buffer *out;
     int64_t date_offset_ms;
@@ -848,6 +866,7 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     server_gauges(s, &status, &gauges);
     gauges.queues_omitted = queues.omitted;
     gauges.queues_omitted_waiting = queues.omitted_waiting;
+    gauges.kinds_uncounted = m != NULL ? (int64_t)machine_kinds_uncounted(m) : 0;
     metrics_text(&s->metrics, &gauges, (uint64_t)s->config->node_id,
                  listed ? &queues.list : NULL, out);
     for (uint32_t i = 0; i < queues.list.count; i++) {
@@ -860,6 +879,7 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     dispatch_push_metrics(s->dispatch, out);
     if (listed) {
         dispatch_consumer_metrics(s->dispatch, &queues.list, out);
+        server_kind_metrics(s, &queues.list, out);
     }
     server_topic_metrics(s, out);
     server_budget_metrics(s, out);

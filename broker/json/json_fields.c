@@ -29,7 +29,8 @@ bool api_is_content(const struct field *f)
 {
     return f->number == FIELD_BODY || f->number == FIELD_DATA ||
            f->number == FIELD_RESULT || f->number == FIELD_PAYLOAD ||
-           f->number == FIELD_TAG || (f->number == FIELD_GROUP && f->kind == KIND_TEXT);
+           f->number == FIELD_CHECKPOINT || f->number == FIELD_TAG ||
+           (f->number == FIELD_GROUP && f->kind == KIND_TEXT);
 }
 
 bool api_is_message_attributes(const struct field *f)

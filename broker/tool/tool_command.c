@@ -298,6 +298,7 @@ static const struct tool_flag bundle_show_flags[] = {
 
 static const struct tool_flag release_flags[] = {
     {"delay", "DURATION", false, "deliver the message again after this delay (default: 0)"},
+    {"pause-group", NULL, false, "let the message's whole group wait for --delay"},
     {NULL, NULL, false, NULL},
 };
 
@@ -633,6 +634,11 @@ static const struct tool_flag redrive_flags[] = {
 
 static const struct tool_flag queue_move_flags[] = {REDRIVE_FLAGS};
 
+static const struct tool_flag queue_resume_flags[] = {
+    {"group", "GROUP", false, "end only the pause of this group, which one of its jobs has asked for"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag queue_groups_flags[] = {
     {"limit", "N", false, "show up to N groups (default: 20, at most 1000)"},
     STALE_FLAG,
@@ -853,7 +859,8 @@ const struct tool_command tool_commands[] = {
      "producers can still send. Existing leases are not affected. With --mode send or both, "
      "sends fail with Paused, and so do publishes that the queue would get.",
      queue_pause_flags, tool_queue_pause},
-    {"queue resume", "QUEUE", 1, 1, "resume a paused queue", NULL, NULL, tool_queue_resume},
+    {"queue resume", "QUEUE", 1, 1, "resume a paused queue or group", NULL, queue_resume_flags,
+     tool_queue_resume},
     {"queue freeze", "QUEUE", 1, 1, "stop all requests and timers of a queue",
      "A frozen queue keeps its messages, but nothing reads or changes them, and requests "
      "for it fail with Frozen. This protects the cluster from a queue whose data triggers "
@@ -942,6 +949,12 @@ const struct tool_command tool_commands[] = {
      "that waits for its next attempt gets it now. If the key is the name of a bundle whose final "
      "job was not sent, its dead parts are retried. For many jobs, use 'failed retry'.",
      job_change_flags, tool_job_retry},
+    {"job checkpoint", "VALUE", 1, 1, "save where the running job is, for its next attempt",
+     "Only for a command that 'holdfast worker' runs. A later attempt gets VALUE, up to 4096 bytes, "
+     "in HOLDFAST_CHECKPOINT. Exits with 1 if the job has lost its lease. If the worker is stopping, "
+     "it saves VALUE and exits with 75. End the command with that code too, and another worker "
+     "resumes the job.",
+     NULL, tool_job_checkpoint},
     {"bundle open", "QUEUE NAME", 2, 2, "open a bundle, whose final job runs after all its parts",
      "The bundle belongs to QUEUE, which gets its final job. Send its parts to any queues with "
      "'send --bundle NAME --bundle-queue QUEUE', and then use 'bundle close'. If QUEUE has a "
@@ -1218,6 +1231,7 @@ const struct tool_command tool_commands[] = {
      "HOLDFAST_FAILURES, HOLDFAST_LAST_TRY (1 in the last attempt, otherwise 0), "
      "HOLDFAST_PRIORITY, HOLDFAST_TAG, HOLDFAST_GROUP, "
      "HOLDFAST_BUNDLE and HOLDFAST_BUNDLE_QUEUE (empty unless the message is a part of a bundle), "
+     "HOLDFAST_CHECKPOINT (what 'job checkpoint' has saved, or empty), "
      "HOLDFAST_KEYS (one per line), HOLDFAST_SENT_AT and HOLDFAST_ATTR_name. The "
      "worker renews the lease while the command runs. Messages of one group are "
      "processed in order, and different groups can run in parallel.\n"
@@ -1228,7 +1242,8 @@ const struct tool_command tool_commands[] = {
      "If a signal kills the command, the reason ends with the signal's name. "
      "The command can also settle the message itself, for example with 'holdfast "
      "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored. To give "
-     "its job a result, it calls 'holdfast ack' with --result. If the command fails "
+     "its job a result, it calls 'holdfast ack' with --result. To make the job's whole group "
+     "wait, it calls 'holdfast release' with --delay and --pause-group. If the command fails "
      "after 'holdfast send', 'publish' or 'tx' has met an outage, overload, or a full, "
      "paused or frozen queue, the message is released without counting a failure.\n"
      "If the job is cancelled with --revoke, the command gets SIGTERM at once, and SIGKILL "

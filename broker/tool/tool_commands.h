@@ -23,6 +23,7 @@ int tool_stats(struct tool *t);
 
 /* tool_queue_groups.c */
 int tool_queue_groups(struct tool *t);
+int tool_queue_resume_group(struct tool *t, const char *group);
 struct op_request;
 /* Repeat a QUEUE_PURGE or QUEUE_PURGE_GROUP with its cursor, and add up the messages. */
 int tool_purge_in_steps(struct tool *t, struct op_request request, uint64_t *count);
@@ -129,6 +130,7 @@ int tool_job_status(struct tool *t);
 int tool_job_wait(struct tool *t);
 int tool_job_retry(struct tool *t);
 int tool_job_list(struct tool *t);
+int tool_job_checkpoint(struct tool *t);
 
 /* tool_recur.c */
 int tool_recur_set(struct tool *t);

@@ -39,6 +39,7 @@ static const char *const examples[] = {
     "holdfast job list mail --state done",
     "holdfast job cancel mail --key order-17",
     "holdfast job retry mail --key order-19",
+    "holdfast job checkpoint 'row 5000'",
     "holdfast bundle open mail news-7 --require-success",
     "holdfast bundle close mail news-7 'send the report'",
     "holdfast bundle cancel mail news-7",

@@ -1,10 +1,12 @@
-/* tool_job.c: `job status`, `wait`, `list` and `retry`. tool_schedule.c has `job cancel`. */
+/* tool_job.c: `job status`, `wait`, `list`, `retry` and `checkpoint`. tool_schedule.c has `job cancel`. */
 #include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_json.h"
+#include "broker/tool/tool_spawn.h"
 #include "proto/error_text.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define DEFAULT_LIMIT 20
@@ -193,11 +195,15 @@ static int show(const struct tool *t, struct hf_jobs *answer)
     const bool is_known = state != HF_JOB_UNKNOWN || job->reason.len > 0;
 
     if (t->json) {
-        tool_print(json_of(job));
+        json_t *object = json_of(job);
+
+        format_json_bytes(object, "checkpoint", hf_job_checkpoint(answer, 0));
+        tool_print(object);
     } else if (tool_flag(t, "result-only") != NULL && job->result.len > 0) {
         format_body(stdout, job->result);
     } else if (tool_flag(t, "result-only") == NULL && is_known) {
         print_details(job);
+        print_text("checkpoint", hf_job_checkpoint(answer, 0));
     }
     hf_jobs_free(answer);
     if (state == HF_JOB_UNKNOWN && is_known) {
@@ -379,4 +385,24 @@ int tool_job_list(struct tool *t)
     } while (left > 0 && filter.cursor.data != NULL);
     hf_jobs_free(page);
     return TOOL_DONE;
+}
+
+int tool_job_checkpoint(struct tool *t)
+{
+    const char *queue = spawn_job_queue();
+    const int64_t lease_ms = spawn_job_lease_ms();
+    unsigned char receipt[HF_RECEIPT_BYTES];
+    struct hf_error error;
+
+    if (queue == NULL || lease_ms <= 0 || !format_read_receipt(getenv("HOLDFAST_RECEIPT"), receipt)) {
+        return tool_usage(t, "only a command that 'holdfast worker' runs has a job to save");
+    }
+    if (tool_client(t) == NULL) {
+        return TOOL_USAGE;
+    }
+    if (hf_extend_with_checkpoint(t->client, queue, hf_data(receipt, sizeof receipt), lease_ms,
+                                  hf_text(t->words[0]), NULL, &error) != HF_OK) {
+        return tool_refused(t, queue, &error);
+    }
+    return spawn_worker_is_stopping() ? SPAWN_EXIT_RELEASE : TOOL_DONE;
 }

@@ -153,7 +153,7 @@ static void print_rate_limits(const struct hf_queues *queues, size_t i)
         printf("  at its rate limit until %s\n", until);
     }
     if (hf_queue_rate_limited_groups(queues, i) > 0) {
-        printf("  groups at their rate limit: %" PRIu64 "\n",
+        printf("  groups that are paused or at their rate limit: %" PRIu64 "\n",
                hf_queue_rate_limited_groups(queues, i));
     }
 }
@@ -704,5 +704,7 @@ int tool_queue_pause(struct tool *t)
 
 int tool_queue_resume(struct tool *t)
 {
-    return pause_queue(t, HF_PAUSE_NONE, NULL);
+    const char *group = tool_flag(t, "group");
+
+    return group != NULL ? tool_queue_resume_group(t, group) : pause_queue(t, HF_PAUSE_NONE, NULL);
 }

@@ -1,4 +1,4 @@
-/* tool_queue_groups.c: `queue groups`, and `queue purge --group`. */
+/* tool_queue_groups.c: `queue groups`, `queue purge --group` and `queue resume --group`. */
 #include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
 
 #include "broker/tool/tool_command.h"
@@ -98,6 +98,7 @@ static void print_json(const struct tool *t, const struct row *row)
 
     format_json_bytes(line, "group", client_bytes(name_of(row)));
     format_json_time(line, "rate_limited_until", g->rate_limited_until);
+    format_json_time(line, "paused_until", g->paused_until);
     tool_print(line);
 }
 
@@ -112,6 +113,12 @@ static void print_text(const struct row *row)
     printf("%9" PRIu64 " %7" PRIu64 " %9" PRIu64 " %7" PRIu64 " %14s  ", g->ready,
            g->leased, g->retrying, g->parked, wait);
     format_text(stdout, client_bytes(name_of(row)));
+    if (g->paused_until != 0) {
+        char until[FORMAT_TIME];
+
+        format_time(g->paused_until, until);
+        printf("  (paused until %s)", until);
+    }
     puts(g->rate_limited_until != 0 ? "  (at its rate limit)" : "");
 }
 
@@ -167,6 +174,27 @@ int tool_queue_groups(struct tool *t)
     }
     free(l.rows);
     return rc;
+}
+
+int tool_queue_resume_group(struct tool *t, const char *group)
+{
+    struct hf_error error;
+
+    if (tool_check_group(t, group) != TOOL_DONE || tool_client(t) == NULL) {
+        return TOOL_USAGE;
+    }
+    if (hf_queue_resume_group(t->client, t->words[0], group, &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    if (t->json) {
+        json_t *line = json_pack("{s:s}", "queue", t->words[0]);
+
+        format_json_bytes(line, "group", hf_text(group));
+        tool_print(line);
+    } else {
+        format_print(stdout, "group %s of %s resumed\n", group, t->words[0]);
+    }
+    return TOOL_DONE;
 }
 
 /* ---- the purge ---- */

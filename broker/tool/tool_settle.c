@@ -34,7 +34,8 @@ static void print_settled(const char *word, const struct hf_settle_result *r)
         char text[FORMAT_TIME];
 
         format_time(r->next_visible_at, text);
-        printf(", %s until %s", format_state(r->state), text);
+        printf(", %s until %s",
+               r->state == HF_MESSAGE_READY ? "its group is paused" : format_state(r->state), text);
     } else if (r->state != HF_MESSAGE_DELETED &&
                strcmp(word, format_state(r->state)) != 0) {
         printf(", now %s", format_state(r->state));
@@ -42,7 +43,7 @@ static void print_settled(const char *word, const struct hf_settle_result *r)
     putchar('\n');
 }
 
-/* As hf_settle. With --result or --progress, there is one entry. */
+/* As hf_settle. With --result, --progress or --pause-group, there is one entry. */
 static int settle_batch(struct tool *t, enum hf_settle_kind kind,
                         const struct hf_settle_entry *entries, size_t count,
                         struct hf_settle_result *results, struct hf_error *error)
@@ -52,6 +53,10 @@ static int settle_batch(struct tool *t, enum hf_settle_kind kind,
     int dropped = 0;
     int rc;
 
+    if (kind == HF_RELEASE && tool_flag(t, "pause-group") != NULL) {
+        return hf_release_and_pause_group(t->client, t->words[0], entries->receipt,
+                                          entries->delay_ms, results, error);
+    }
     if (progress != NULL) {
         return hf_extend_with_progress(t->client, t->words[0], entries->receipt, entries->delay_ms,
                                        progress, results, error);
@@ -166,6 +171,9 @@ static int give_back(struct tool *t, enum hf_settle_kind kind, const char *word)
 
 int tool_release(struct tool *t)
 {
+    if (tool_flag(t, "pause-group") != NULL && tool_flag(t, "delay") == NULL) {
+        return tool_usage(t, "--pause-group needs --delay, which says how long the group waits");
+    }
     return give_back(t, HF_RELEASE, "released");
 }
 

@@ -1,4 +1,6 @@
 /* tool_spawn.c: a command that is started for a message. */
+#include "proto/client/embed.h" /* It must precede holdfast.h. */
+
 #include "broker/tool/tool_spawn.h"
 
 #include "broker/tool/tool_format.h"
@@ -12,6 +14,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -41,6 +44,34 @@ char *spawn_find_program(const char *name)
         path += len + (path[len] == ':');
     }
     return NULL;
+}
+
+/* ---- the worker's stop ---- */
+
+/* A file in memory, which is empty until the worker stops. Commands find it by its path in /proc,
+ * because an inherited descriptor does not survive every script. Without it, a command simply runs
+ * on. */
+static int stop_file(void)
+{
+    static int fd = -1;
+
+    if (fd < 0) {
+        fd = memfd_create("holdfast-stop", MFD_CLOEXEC);
+    }
+    return fd;
+}
+
+void spawn_announce_stop(void)
+{
+    (void)!write(stop_file(), "", 1);
+}
+
+bool spawn_worker_is_stopping(void)
+{
+    const char *path = getenv("HOLDFAST_STOP_FILE");
+    struct stat file;
+
+    return path != NULL && stat(path, &file) == 0 && file.st_size > 0;
 }
 
 /* ---- environment ---- */
@@ -120,6 +151,7 @@ static bool fill_environment(struct environment *e, const struct hf_message *m,
     const struct hf_part_of part_of = hf_consumer_part_of(consumer);
     char id[HF_ID_TEXT];
     char receipt[HF_RECEIPT_TEXT] = "";
+    char stop_path[48];
     size_t inherited = 0;
 
     memset(e, 0, sizeof *e);
@@ -137,6 +169,11 @@ static bool fill_environment(struct environment *e, const struct hf_message *m,
     put_env(e, "GROUP", m->group);
     put_env(e, "BUNDLE", part_of.bundle);
     put_env(e, "BUNDLE_QUEUE", part_of.bundle_queue);
+    put_env(e, "CHECKPOINT", hf_consumer_checkpoint(consumer));
+    /* These two are for `holdfast job checkpoint`. */
+    put_env_number(e, "LEASE_MS", client_consumer_lease_ms(consumer));
+    snprintf(stop_path, sizeof stop_path, "/proc/%d/fd/%d", (int)getpid(), stop_file());
+    put_env(e, "STOP_FILE", hf_text(stop_path));
     put_env_keys(e, m);
     for (size_t i = 0; i < m->attribute_count; i++) {
         put_env_attribute(e, &m->attributes[i]);
@@ -392,6 +429,13 @@ bool spawn_is_excused(const struct spawn *s)
 const char *spawn_job_queue(void)
 {
     return getenv("HOLDFAST_RECEIPT") != NULL ? getenv("HOLDFAST_QUEUE") : NULL;
+}
+
+int64_t spawn_job_lease_ms(void)
+{
+    const char *text = getenv("HOLDFAST_LEASE_MS");
+
+    return text != NULL ? strtoll(text, NULL, 10) : 0;
 }
 
 bool spawn_was_stopped(int status)

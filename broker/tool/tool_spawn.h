@@ -50,6 +50,12 @@ enum hf_settle_kind spawn_end(struct spawn *s, int status);
 bool spawn_is_excused(const struct spawn *s);
 /* In a process that a worker has started: the queue of its job. Otherwise NULL. */
 const char *spawn_job_queue(void);
+/* In such a process: the length of its worker's leases, or 0 if that is unknown. */
+int64_t spawn_job_lease_ms(void);
+/* In such a process: whether its worker has called spawn_announce_stop. */
+bool spawn_worker_is_stopping(void);
+/* In the worker: let all its commands see that it is stopping. */
+void spawn_announce_stop(void);
 /* In such a process: tell the worker, through stderr, that a rejected send waits for its retry. */
 void spawn_report_pause(const struct hf_error *rejection, int64_t pause_ms);
 

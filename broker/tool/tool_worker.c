@@ -155,6 +155,7 @@ static void stop(struct worker *w)
         return;
     }
     w->stopping = true;
+    spawn_announce_stop();
     w->stopped_ms = clock_mono_ms();
     w->end_ms = w->grace_ms < 0 ? INT64_MAX : w->stopped_ms + w->grace_ms;
 }
@@ -365,7 +366,7 @@ static void end_command(struct worker *w, struct work *work, int status)
     kind = spawn_end(&work->command, status);
     work->command.pid = 0;
     /* A command that was told to end may exit with 0 although its work is half done. */
-    if (work->cancelled || (w->told && !work->overdue)) {
+    if (work->cancelled || ((w->told || (w->stopping && kind == HF_RELEASE)) && !work->overdue)) {
         release_stopped(work);
     } else if (kind == HF_FAIL && !work->overdue && spawn_is_excused(&work->command)) {
         work->is_excused = true;

@@ -234,7 +234,9 @@ void client_batch_end(struct client_call *call, const struct op_reply *reply,
 struct client_settle_flags {
     bool untouched;
     bool backoff;
+    bool pause_group;
     enum isolation isolation; /* 0 = absent */
+    struct hf_bytes checkpoint; /* Only for a single entry. */
     /* For each entry, the result of an ack or the progress of an extend. May be NULL. */
     const struct hf_bytes *outputs;
     /* Offer this subscription one credit for each entry. It must outlive the call. May be NULL. */

@@ -487,9 +487,9 @@ static int check_options(const struct hf_consumer_options *o, struct hf_error *e
         return client_error(error, HF_E_INVALID_ARGUMENT, "concurrency must be 1..%u",
                             CONCURRENCY_MAX);
     }
-    if (o->filter != NULL && strlen(o->filter) > LIMIT_FILTER) {
+    if (o->filter != NULL && strlen(o->filter) > LIMIT_RECEIVE_FILTER) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "the filter is longer than %u bytes", LIMIT_FILTER);
+                            "the filter is longer than %u bytes", LIMIT_RECEIVE_FILTER);
     }
     return HF_OK;
 }
@@ -602,6 +602,17 @@ struct held *client_consumer_find(const struct hf_consumer *c, struct hf_bytes r
     return h;
 }
 
+int hf_consumer_pause_group(struct hf_consumer *c, struct hf_bytes receipt, int64_t delay_ms)
+{
+    const struct client_settlement how = {
+        .outcome = HF_OUTCOME_RELEASE,
+        .entry = {.receipt = receipt, .has_delay = 1, .delay_ms = delay_ms},
+        .backoff = true, /* The node cuts the delay to the queue's max_delay. */
+        .pause_group = true};
+
+    return client_consumer_settle(c, &how);
+}
+
 int client_consumer_settle(struct hf_consumer *c, const struct client_settlement *how)
 {
     struct hf_bytes receipt = how->entry.receipt;
@@ -616,6 +627,7 @@ int client_consumer_settle(struct hf_consumer *c, const struct client_settlement
     }
     h->untouched = how->untouched;
     h->backoff = how->backoff;
+    h->pauses_group = how->pause_group;
     client_consumer_finish(h, how->outcome, &how->entry);
     return HF_OK;
 }

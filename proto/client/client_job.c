@@ -56,6 +56,16 @@ static int convert_job(const struct op_job *from, struct arena *arena,
     return client_read_texts(from->keys, arena, &to->keys, &to->key_count);
 }
 
+struct hf_bytes hf_job_checkpoint(const struct hf_jobs *jobs, size_t which)
+{
+    const struct op_reply *reply = &((const struct client_answer *)jobs)->reply;
+
+    (void)which; /* Only a list has several jobs, and those have all left their queue. */
+    return reply->op != OP_JOB_LIST && reply->job.job != NULL
+               ? client_bytes(reply->job.job->checkpoint)
+               : hf_data(NULL, 0);
+}
+
 static int convert_jobs(struct client_answer *kept, const struct op_job *jobs,
                         uint32_t count)
 {

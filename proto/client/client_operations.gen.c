@@ -84,6 +84,8 @@ bool client_may_repeat(const struct op_request *r)
     case OP_BUNDLE_SHOW:
     case OP_BUNDLE_LIST:
     case OP_BUNDLE_RELEASE:
+    case OP_QUEUE_RESUME_GROUP:
+    case OP_QUEUE_KINDS:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||
@@ -580,6 +582,29 @@ int hf_bundle_release(struct hf_client *client, const char *queue, const char *b
     call->request.bundle_release.queue = slice_text(queue);
     if (bundle != NULL) {
         call->request.bundle_release.bundle = slice_text(bundle);
+    }
+    rc = client_ask_numbers(client, call, &reply, error);
+    return rc;
+}
+
+int hf_queue_resume_group(struct hf_client *client, const char *queue,
+                          const char *group, struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc;
+
+    rc = client_check_name(queue, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_QUEUE_RESUME_GROUP);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request.queue_resume_group.queue = slice_text(queue);
+    if (group != NULL) {
+        call->request.queue_resume_group.group = slice_text(group);
     }
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;

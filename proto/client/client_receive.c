@@ -11,6 +11,11 @@ void hf_messages_free(struct hf_messages *messages)
     client_answer_free((struct client_answer *)messages);
 }
 
+struct hf_bytes hf_message_checkpoint(const struct hf_messages *messages, size_t which)
+{
+    return client_bytes(((const struct client_answer *)messages)->wire_messages[which].checkpoint);
+}
+
 int hf_message_is_last_try(const struct hf_messages *messages, size_t which)
 {
     return ((const struct client_answer *)messages)->wire_messages[which].last_try;

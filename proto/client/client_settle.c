@@ -8,6 +8,7 @@
 #define RECEIPT_MAX 96u
 
 _Static_assert(HF_RESULT_MAX == LIMIT_RESULT, "holdfast.h has the limit of the protocol");
+_Static_assert(HF_CHECKPOINT_MAX == LIMIT_CHECKPOINT, "holdfast.h has the limit of the protocol");
 
 static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind kind,
                                           const struct hf_settle_entry *entries,
@@ -16,7 +17,7 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
 {
     struct client_call *call = client_call_new(OP_SETTLE);
     struct op_settle_entry *list;
-    size_t size = strlen(queue);
+    size_t size = strlen(queue) + flags.checkpoint.len;
 
     if (call == NULL) {
         return NULL;
@@ -37,6 +38,8 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
         list[i].receipt = client_keep_bytes(call, entries[i].receipt, copy);
         list[i].delay = client_optional(entries[i].has_delay, entries[i].delay_ms);
         list[i].reason = client_keep_bytes(call, entries[i].reason, copy);
+        list[i].checkpoint = client_keep_bytes(call, flags.checkpoint, copy);
+        list[i].pause_group = flags.pause_group;
         if (flags.outputs != NULL) {
             *(kind == HF_ACK ? &list[i].result : &list[i].progress) =
                 client_keep_bytes(call, flags.outputs[i], copy);
@@ -178,10 +181,9 @@ int hf_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_kind 
 
 static int settle(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
                   const struct hf_settle_entry *entries, size_t count,
-                  const struct hf_bytes *outputs, struct hf_settle_result *results,
+                  struct client_settle_flags flags, struct hf_settle_result *results,
                   struct hf_error *error)
 {
-    const struct client_settle_flags flags = {.outputs = outputs};
     struct client_call *call;
     int rc = make_settle(queue, kind, entries, count, flags, false, &call, error);
 
@@ -195,15 +197,16 @@ int hf_settle(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
               const struct hf_settle_entry *entries, size_t count,
               struct hf_settle_result *results, struct hf_error *error)
 {
-    return settle(c, queue, kind, entries, count, NULL, results, error);
+    return settle(c, queue, kind, entries, count, (struct client_settle_flags){0}, results, error);
 }
 
 static int settle_one(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
-                      const struct hf_settle_entry *entry, const struct hf_bytes *output,
+                      const struct hf_settle_entry *entry, const struct client_settle_flags *flags,
                       struct hf_settle_result *result, struct hf_error *error)
 {
     struct hf_settle_result settled;
-    int rc = settle(c, queue, kind, entry, 1, output, &settled, error);
+    int rc = settle(c, queue, kind, entry, 1, flags != NULL ? *flags : (struct client_settle_flags){0},
+                    &settled, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -237,7 +240,8 @@ int hf_ack_with_result(struct hf_client *c, const char *queue, struct hf_bytes r
         return client_error(error, HF_E_TOO_LARGE, "the result has %zu bytes, but the limit is %u",
                             job_result.len, LIMIT_RESULT);
     }
-    rc = settle_one(c, queue, HF_ACK, &entry, &job_result, &settled, error);
+    rc = settle_one(c, queue, HF_ACK, &entry, &(struct client_settle_flags){.outputs = &job_result},
+                    &settled, error);
     if (rc == HF_OK && result != NULL) {
         *result = settled;
     }
@@ -261,7 +265,34 @@ int hf_extend_with_progress(struct hf_client *c, const char *queue, struct hf_by
     struct hf_settle_entry entry = {
         .receipt = receipt, .has_delay = 1, .delay_ms = lease_ms};
 
-    return settle_one(c, queue, HF_EXTEND, &entry, &text, result, error);
+    return settle_one(c, queue, HF_EXTEND, &entry, &(struct client_settle_flags){.outputs = &text},
+                      result, error);
+}
+
+int hf_extend_with_checkpoint(struct hf_client *c, const char *queue, struct hf_bytes receipt,
+                              int64_t lease_ms, struct hf_bytes checkpoint,
+                              struct hf_settle_result *result, struct hf_error *error)
+{
+    const struct hf_settle_entry entry = {.receipt = receipt, .has_delay = 1, .delay_ms = lease_ms};
+    const struct client_settle_flags flags = {
+        .checkpoint = checkpoint.len > 0 ? checkpoint : hf_text("")};
+
+    if (checkpoint.len > LIMIT_CHECKPOINT) {
+        return client_error(error, HF_E_TOO_LARGE,
+                            "the checkpoint has %zu bytes, but the limit is %u", checkpoint.len,
+                            LIMIT_CHECKPOINT);
+    }
+    return settle_one(c, queue, HF_EXTEND, &entry, &flags, result, error);
+}
+
+int hf_release_and_pause_group(struct hf_client *c, const char *queue, struct hf_bytes receipt,
+                               int64_t delay_ms, struct hf_settle_result *result,
+                               struct hf_error *error)
+{
+    const struct hf_settle_entry entry = {.receipt = receipt, .has_delay = 1, .delay_ms = delay_ms};
+    const struct client_settle_flags flags = {.pause_group = true};
+
+    return settle_one(c, queue, HF_RELEASE, &entry, &flags, result, error);
 }
 
 int hf_release(struct hf_client *c, const char *queue, struct hf_bytes receipt,

@@ -48,6 +48,8 @@ struct held {
     bool last_try;
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;
+    bool pauses_group;
+    bool is_saving; /* A checkpoint is on its way. */
     bool
         is_excused; /* A send that may be its own has met an outage or found no room. */
     struct hf_settle_entry entry; /* How it is being settled. */
@@ -102,7 +104,7 @@ struct hf_consumer {
     struct keeper keeper;
     bool keeper_ready; /* the length of a lease is known */
     char queue[LIMIT_QUEUE_NAME + 1];
-    char filter[LIMIT_FILTER + 1];
+    char filter[LIMIT_RECEIVE_FILTER + 1];
     struct held *first; /* that are not being settled; the latest first */
     size_t count[HELD_STATES];
     size_t handing_over;

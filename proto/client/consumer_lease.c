@@ -154,6 +154,76 @@ static struct hf_settle_entry renewal_entry(const struct held *h)
         .delay_ms = h->consumer->keeper.options.visibility_ms + extra_lease_ms(h)};
 }
 
+int64_t client_consumer_lease_ms(const struct hf_consumer *c)
+{
+    return c->keeper.options.visibility_ms;
+}
+
+struct hf_bytes hf_consumer_checkpoint(const struct hf_consumer *c)
+{
+    return client_bytes(client_consumer_received(c)->checkpoint);
+}
+
+/* A checkpoint on its way. The delivery may end meanwhile, so it is found again by its receipt. */
+struct saving {
+    struct hf_consumer *consumer;
+    void (*done)(void *ctx, const struct hf_error *error);
+    void *ctx;
+    uint8_t receipt_len;
+    uint8_t receipt[LIMIT_RECEIPT];
+};
+
+static void on_saved(void *ctx, const struct hf_error *error,
+                     const struct hf_settle_result *results, size_t count)
+{
+    struct saving *s = ctx;
+    struct hf_consumer *c = s->consumer;
+    struct held *h = client_consumer_find(c, hf_data(s->receipt, s->receipt_len));
+
+    if (h != NULL) {
+        h->is_saving = false;
+    }
+    s->done(s->ctx, results != NULL && count == 1 ? &results[0].error : error);
+    c->calls--;
+    free(s);
+    client_consumer_let_go(c);
+}
+
+/* It is a request of its own, because its rejection need not mean that the lease is lost. */
+int hf_consumer_save_checkpoint(struct hf_consumer *c, struct hf_bytes receipt,
+                                struct hf_bytes checkpoint,
+                                void (*done)(void *ctx, const struct hf_error *error), void *ctx)
+{
+    struct held *h = client_consumer_find(c, receipt);
+    const struct client_settle_flags flags = {
+        .checkpoint = checkpoint.len > 0 ? checkpoint : hf_text("")};
+    struct saving *s;
+    int rc;
+
+    if (done == NULL || checkpoint.len > LIMIT_CHECKPOINT) {
+        return done == NULL ? HF_E_INVALID_ARGUMENT : HF_E_TOO_LARGE;
+    }
+    if (h == NULL || h->is_saving) {
+        return h == NULL ? HF_E_MESSAGE_NOT_FOUND : HF_E_IN_USE;
+    }
+    s = malloc(sizeof *s);
+    if (s == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    *s = (struct saving){.consumer = c, .done = done, .ctx = ctx, .receipt_len = h->receipt_len};
+    memcpy(s->receipt, h->receipt, h->receipt_len);
+    const struct hf_settle_entry entry = renewal_entry(h);
+
+    rc = client_settle_begin(c->client, c->queue, HF_EXTEND, &entry, 1, flags, on_saved, s, NULL);
+    if (rc != HF_OK) {
+        free(s);
+        return rc;
+    }
+    h->is_saving = true;
+    c->calls++;
+    return HF_OK;
+}
+
 /* Absent if there is nothing new. */
 static struct hf_bytes take_progress(struct held *h, int64_t now_ms)
 {

@@ -239,7 +239,8 @@ static int begin_settling(struct held *h, struct hf_error *error)
         .untouched = (h->state != HELD_BEGUN || h->untouched) && !h->plainly &&
                      !PLANTED(client_counts_unstarted),
         .offer_to = offers ? &c->subscription : NULL,
-        .backoff = h->backoff};
+        .backoff = h->backoff,
+        .pause_group = h->pauses_group};
 
     return client_settle_begin(c->client, c->queue, kinds[h->outcome], &h->entry, 1,
                                flags, on_settled, h, error);

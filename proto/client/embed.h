@@ -231,15 +231,19 @@ bool client_status_excuses_job(int status);
 void client_consumer_note_pause(struct hf_consumer *consumer, struct hf_bytes receipt,
                                 int64_t pause_ms);
 
-/* hf_consumer_settle_entry with two more fields of SETTLE. */
+/* hf_consumer_settle_entry with more fields of SETTLE. */
 struct client_settlement {
     enum hf_outcome outcome;
     struct hf_settle_entry entry;
     bool untouched; /* only with HF_OUTCOME_RELEASE */
     bool backoff;
+    bool pause_group; /* only with HF_OUTCOME_RELEASE and a delay */
 };
 int client_consumer_settle(struct hf_consumer *consumer,
                            const struct client_settlement *how);
+
+/* The length of the consumer's leases, once it has begun a message. */
+int64_t client_consumer_lease_ms(const struct hf_consumer *consumer);
 
 /* Raise the concurrency. */
 void client_consumer_widen(struct hf_consumer *consumer, unsigned concurrency);

@@ -713,6 +713,18 @@ func (o Ops) BundleRelease(ctx context.Context, request wire.BundleReleaseReques
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
+// QueueResumeGroup: End the pause of a group, which a release with pause_group has begun. A group that is not
+// paused is not an error.
+func (o Ops) QueueResumeGroup(ctx context.Context, request wire.QueueResumeGroupRequest) error {
+	return o.client.do(ctx, &request, &wire.Empty{})
+}
+
+// QueueKinds: Get the counts for each kind of a queue's jobs. The kind of a job is its tag. A node keeps these
+// counts in memory, so they begin at 0 when it starts, and differ after a change of leader.
+func (o Ops) QueueKinds(ctx context.Context, request wire.QueueKindsRequest) (*wire.QueueKindsReply, error) {
+	return ask[wire.QueueKindsReply](ctx, o.client, &request)
+}
+
 // ReceiveWithdraw: End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response
 // as if its wait were over, so it may still return messages that were being leased. Nothing is logged, and an
 // unknown request is not an error.

@@ -81,7 +81,7 @@ static const struct {
                     LIMIT_USER + 1 + LIMIT_USER},
     [TREE_GRANT] = {1 + 1 + 1, LIMIT_USER + 1 + LIMIT_QUEUE_NAME, 4, 4},
     [TREE_GROUP_RATE] = {5 + 1, GROUP_RATE_TIMER_BYTES + LIMIT_GROUP, 1,
-                         GROUP_RATE_RECORD_BYTES},
+                         GROUP_RATE_RECORD_BYTES_MAX},
     [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
     [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETURNED_KEY_MAX, 8, 8},
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},

@@ -257,4 +257,15 @@ int check_bundle_release(struct machine *m, const struct op_bundle_release *op,
                          struct op_error *error);
 void apply_bundle_release(struct machine *m, const struct apply *a);
 
+static inline int check_queue_resume_group(struct machine *m,
+                                           const struct op_queue_resume_group *op,
+                                           struct op_error *error)
+{
+    if (queue_find(&m->queues, op->queue) == NULL) {
+        return refuse_queue(&m->arena, error, op->queue);
+    }
+    return HF_OK;
+}
+void apply_queue_resume_group(struct machine *m, const struct apply *a);
+
 #endif

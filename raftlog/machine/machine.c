@@ -10,6 +10,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/lease/kind_counts.h"
 #include "raftlog/machine/cost/deferred.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
@@ -327,7 +328,11 @@ int machine_open(const struct machine_config *config, struct machine **out, char
         }
     }
     m = calloc(1, sizeof *m);
-    if (m == NULL) {
+    if (m != NULL) {
+        m->kinds = kind_counts_create();
+    }
+    if (m == NULL || m->kinds == NULL) {
+        free(m);
         (void)snprintf(why, size, "out of memory");
         return HF_E_MEMORY_LOW;
     }
@@ -383,6 +388,7 @@ void machine_close(struct machine *m)
     attempt_index_done(&m->attempts[1]);
     where_cache_done(&m->wheres);
     match_ahead_done(&m->match_ahead);
+    free(m->kinds);
     arena_done(&m->arena);
     arena_done(&m->check_arena);
     op_buffer_done(&m->scratch);

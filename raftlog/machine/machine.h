@@ -298,6 +298,10 @@ bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
 int64_t machine_oldest_lease_ms(struct machine *m, struct slice queue, int64_t now_ms);
 void machine_queue_groups(struct machine *m, const struct op_queue_groups *op, int64_t now_ms,
                           struct arena *arena, struct op_reply *reply);
+void machine_queue_kinds(struct machine *m, const struct op_queue_kinds *op, struct arena *arena,
+                         struct op_reply *reply);
+/* The attempts that QUEUE_KINDS lacks, because there were too many kinds. */
+uint64_t machine_kinds_uncounted(const struct machine *m);
 void machine_peek(struct machine *m, const struct op_peek *op, int64_t now_ms,
                   struct arena *arena, struct op_reply *reply);
 void machine_get(struct machine *m, const struct op_get *op, struct arena *arena,

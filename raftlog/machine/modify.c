@@ -190,8 +190,10 @@ static int check_rates(struct change *c, uint64_t id, const struct lookup *found
     if ((found->slot.flags & SLOT_GROUPED) != 0 && group_name_of(c->m, id, copy, &name) &&
         group_rate_room(c->m, c->q, name) == 0) {
         return refuse_state(c, found->place.state,
-                            "the message's group is at its group_rate limit: try "
-                            "again later", error);
+                            group_rate_paused_until(c->m, c->q, name) != 0
+                                ? "the message's group is paused: resume it, or try again later"
+                                : "the message's group is at its group_rate limit: try "
+                                  "again later", error);
     }
     return HF_OK;
 }

@@ -1105,6 +1105,7 @@ static void answer_read(struct machine *m, const struct op_request *request, int
         ROW(QUEUE_LIST, machine_queue_list, &request->queue_list, now_ms);
         ROW(QUEUE_CONTENTS, machine_queue_contents, &request->queue_contents);
         ROW(QUEUE_GROUPS, machine_queue_groups, &request->queue_groups, now_ms);
+        ROW(QUEUE_KINDS, machine_queue_kinds, &request->queue_kinds);
         ROW(STATS, machine_stats, &request->stats, now_ms);
         ROW(PEEK, machine_peek, &request->peek, now_ms);
         ROW(GET, machine_get, &request->get);

@@ -9,6 +9,7 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/history/notes.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group_select.h"
@@ -67,7 +68,8 @@ int check_receive(struct machine *m, const struct op_receive *op,
     if (op->push_version != 0) {
         return breaker_check_receive(m, op, error);
     }
-    return filter_check(arena, op->filter, error);
+    return m->level >= 11 ? filter_check_long(arena, op->filter, error)
+                          : filter_check(arena, op->filter, error);
 }
 
 static uint64_t free_leases(const struct queue *q)
@@ -470,6 +472,18 @@ static bool follows(const struct claim *claims, const struct op_message *message
            group_allows_runs(q) && slice_equal(messages[i - 1].group, messages[i].group);
 }
 
+/* A message that is new to every consumer has none, so most deliveries need no lookup. */
+static struct slice checkpoint_of(struct machine *m, const struct claim *c)
+{
+    const bool is_new = c->slot.epoch == 1 && (c->slot.flags & SLOT_REPEATED) == 0;
+    struct slice checkpoint = is_new ? (struct slice){0} : notes_checkpoint(m, c->queue, c->id);
+
+    if (checkpoint.len > 0) {
+        checkpoint.data = arena_copy(&m->arena, checkpoint.data, checkpoint.len);
+    }
+    return checkpoint;
+}
+
 /* Describe the claimed message, with its receipt. Returns HF_OK or a status of damage.h; anything
  * else has failed the store. */
 static int describe_claim(struct machine *m, const struct claim *c, struct op_message *out)
@@ -485,7 +499,8 @@ static int describe_claim(struct machine *m, const struct claim *c, struct op_me
     }
     receipt =
         delivery_receipt(m, c->queue, c->id, c->slot.epoch, c->first_deadline_ms, &m->arena);
-    if (receipt == NULL) {
+    out->checkpoint = checkpoint_of(m, c);
+    if (receipt == NULL || (out->checkpoint.len > 0 && out->checkpoint.data == NULL)) {
         store_fail(m->store, HF_E_MEMORY_LOW);
         return HF_E_MEMORY_LOW;
     }

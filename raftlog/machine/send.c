@@ -7,6 +7,7 @@
 #include "raftlog/machine/admission/displace.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/removal.h"
@@ -208,6 +209,7 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
     if (once->slot.part != PART_NONE) {
         part_discard(m, once->id);
     }
+    (void)notes_set_checkpoint(m, q, once->id, &once->slot, (struct slice){0});
     (void)place_forget(m, q, once->id, &once->slot);
     *slot = once->slot;
     slot->part = PART_NONE;

@@ -72,6 +72,7 @@ struct machine {
     struct plan_cache plan;
     struct where_cache wheres; /* of subscriptions */
     struct match_ahead match_ahead;
+    struct kind_counts *kinds; /* memory only: lease/kind_counts.h */
     struct complete_bundle complete[BUNDLES_NOTED]; /* It is empty between commands. */
     uint32_t complete_count;
     struct reserve_tx reserve_tx;

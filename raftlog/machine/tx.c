@@ -18,6 +18,7 @@
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/lease/dead_count.h"
+#include "raftlog/machine/lease/kind_counts.h"
 #include "raftlog/store/undo.h"
 
 #include <stdio.h>
@@ -330,6 +331,7 @@ static int do_items(struct machine *m, const struct op_tx *op, uint64_t random,
         return HF_E_MEMORY_LOW;
     }
     undo_begin(m->store);
+    kind_counts_begin_tx(m);
     lookup_begin_tx(m, op, &revokes);
     for (uint32_t i = 0; i < op->count && rc == HF_OK; i++) {
         rc = do_item(m, &op->items[i], random, &results[i], error);
@@ -339,6 +341,7 @@ static int do_items(struct machine *m, const struct op_tx *op, uint64_t random,
     }
     lookup_end_tx(m);
     undo_end(m->store, rc == HF_OK);
+    kind_counts_end_tx(m, rc == HF_OK);
     if (rc != HF_OK) {
         go_back(m, before);
         m->chain = machine_mix(m->chain, (uint64_t)error->item);

@@ -4,19 +4,25 @@
 #include "raftlog/rules/where_inside.h"
 #include "raftlog/rules/refuse.h"
 
-int filter_check(struct arena *arena, struct slice filter, struct op_error *error)
+static int check_tags(struct arena *arena, struct slice filter, uint32_t most_bytes,
+                      struct op_error *error)
 {
     struct slice rest = filter;
     struct slice tag;
+    uint32_t count = 0;
 
     if (filter_is_open(filter)) {
         return HF_OK;
     }
-    if (filter.len > LIMIT_FILTER) {
-        return refuse_bounds(arena, error, HF_E_INVALID_ARGUMENT, "filter", 0,
-                             LIMIT_FILTER);
+    if (filter.len > most_bytes) {
+        return refuse_bounds(arena, error, HF_E_INVALID_ARGUMENT, "filter", 0, most_bytes);
     }
     while (filter_next(&rest, &tag)) {
+        if (++count > LIMIT_RECEIVE_TAGS && filter.len > LIMIT_FILTER) {
+            return refuse(arena, error, HF_E_INVALID_ARGUMENT, "filter",
+                          "a filter of more than %u bytes can have at most %u tags",
+                          LIMIT_FILTER, LIMIT_RECEIVE_TAGS);
+        }
         if (tag.len == 0 || tag.len > LIMIT_TAG) {
             return refuse(arena, error, HF_E_INVALID_ARGUMENT, "filter",
                           "a tag in a filter must have 1 to %u bytes: write `a`, `a "
@@ -30,6 +36,16 @@ int filter_check(struct arena *arena, struct slice filter, struct op_error *erro
         }
     }
     return HF_OK;
+}
+
+int filter_check(struct arena *arena, struct slice filter, struct op_error *error)
+{
+    return check_tags(arena, filter, LIMIT_FILTER, error);
+}
+
+int filter_check_long(struct arena *arena, struct slice filter, struct op_error *error)
+{
+    return check_tags(arena, filter, LIMIT_RECEIVE_FILTER, error);
 }
 
 int filter_check_where(struct arena *arena, struct slice where, struct op_error *error)

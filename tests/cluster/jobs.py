@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of docs/jobs.md and docs/bundles.md, and bundles through the CLI and the HTTP API, on three nodes.
+"""The commands of docs/jobs.md and docs/bundles.md, and bundles and checkpoints through the CLI and HTTP.
 
 usage: HOLDFAST_BUILD=build tests/cluster/jobs.py [TEST...]
 """
@@ -7,6 +7,7 @@ usage: HOLDFAST_BUILD=build tests/cluster/jobs.py [TEST...]
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import unittest
@@ -17,7 +18,17 @@ from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from support import OPENER, PATIENCE, ROOT, api, enter_temporary_folder, node_metrics, start_cluster, until
+from support import (
+    OPENER,
+    PATIENCE,
+    ROOT,
+    api,
+    enter_temporary_folder,
+    local_cluster,
+    node_metrics,
+    start_cluster,
+    until,
+)
 
 COUNTS = ("succeeded", "pending", "dead", "removed")
 
@@ -65,7 +76,7 @@ def post(path: str, body: object) -> tuple[int, dict[str, Any]]:
 
 class Pages(unittest.TestCase):
     def test_jobs_page_gives_what_it_states(self) -> None:
-        look_up, lists, result, wait, cancel, retry = blocks_of("jobs.md")
+        look_up, lists, result, wait, cancel, retry, resume, pause = blocks_of("jobs.md")
         self.assertEqual(states_in(shell(look_up)), ["waiting", "done"])
         self.assertEqual(re.findall(r" (\w+) key=(\S+)", shell(lists)), [("done", "order-4711")] * 2)
         output = shell(result)
@@ -75,6 +86,9 @@ class Pages(unittest.TestCase):
         self.assertEqual(states_in(shell(cancel)), ["cancelled"])
         self.assertEqual(states_in(shell(retry)), ["waiting"])
         self.assertIn("the job is waiting", shell("holdfast job retry reports --key order-4715", code=1))
+        self.assertEqual(re.findall(r"imported row (\d)", shell(resume)), list("12345"))
+        self.assertRegex(shell(pause), r"customer-7 +\(paused until 20.*\)\ngroup customer-7 of webhooks resumed")
+        self.assertEqual([message["failures"] for message in rows("receive webhooks")], [0])
 
         (queue,) = rows("queue show reports")
         self.assertEqual(queue["finished"], 4)
@@ -266,6 +280,81 @@ class Bundles(unittest.TestCase):
             with self.subTest(path):
                 code, error = post(path, body)
                 self.assertEqual((code, error["status"]), (409, "BundleEnded"))
+
+
+IMPORT = """
+row=${HOLDFAST_CHECKPOINT:-0}
+until [ -e last-row ]; do
+    kill -0 $PPID
+    row=$((row + 1))
+    echo $row >>rows
+    holdfast job checkpoint $row
+done
+"""
+
+
+def imported() -> list[int]:
+    return [int(row) for row in Path("rows").read_text().split()]
+
+
+def fail_over() -> None:
+    leader = local_cluster("leader")
+    local_cluster("kill", leader)
+    local_cluster("start-node", leader)
+
+
+class LongJobs(unittest.TestCase):
+    def start_import(self) -> subprocess.Popen[bytes]:
+        """Return a new worker once it has saved a checkpoint."""
+        before = len(imported())
+        line = ["holdfast", "worker", "long", "--", "sh", "-ec", IMPORT]
+        worker = self.enterContext(subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.addCleanup(worker.kill)
+        until(lambda: len(imported()) >= before + 3, "the import goes on")
+        return worker
+
+    def test_an_import_resumes_after_deploys_crashes_and_a_failover(self) -> None:
+        Path("rows").touch()
+        shell("holdfast queue create long lease=1s max_failures=1 max_crashes=1 keep_finished=1d")
+        shell("holdfast send long x --key import")
+        for _ in range(2):
+            worker = self.start_import()
+            worker.send_signal(signal.SIGTERM)
+            self.assertEqual(worker.wait(PATIENCE), 0)
+        self.assertEqual(imported(), list(range(1, len(imported()) + 1)))
+        self.assertEqual(rows("job status long --key import")[0]["checkpoint"], str(imported()[-1]))
+        fail_over()
+        for _ in range(2):
+            worker = self.start_import()
+            worker.kill()
+            worker.wait()
+            until(lambda: rows("job status long --key import")[0]["state"] != "running", "the lease expires")
+        self.start_import()
+        Path("last-row").touch()
+        (job,) = rows(f"job wait long --key import --wait {PATIENCE}s")
+        self.assertEqual((job["state"], job["failures"]), ("done", 0))
+        self.assertEqual(set(imported()), set(range(1, imported()[-1] + 1)))
+        self.assertLessEqual(len(imported()), imported()[-1] + 2)
+
+    def test_http_saves_a_checkpoint_pauses_a_group_and_limits_the_tries(self) -> None:
+        def take() -> dict[str, Any]:
+            return post("queues/kinds/receive", {})[1]
+
+        api("queue-create", queue="kinds")
+        api("send", queue="kinds", entries=[{"body": "{}", "tag": 'mail"', "group": "g"}])
+        receipt = take()["receipt"]
+        self.assertEqual(post(f"queues/kinds/extend?receipt={receipt}&lease=1m&checkpoint=row%207", {})[0], 200)
+        self.assertEqual(post(f"queues/kinds/release?receipt={receipt}&delay=1h&pause_group=true", {})[0], 200)
+        self.assertEqual(post(f"queues/kinds/extend?receipt={receipt}&lease=1m&checkpoint=late", {})[0], 409)
+        self.assertEqual(api("explain", queue="kinds")["reason"], "group_paused")
+        api("queue-resume-group", queue="kinds", group="g")
+        job = take()
+        self.assertEqual(job["checkpoint"], "row 7")
+        self.assertEqual(post(f"queues/kinds/fail?receipt={job['receipt']}&max_failures=1", {})[0], 200)
+        self.assertEqual(api("job-status", queue="kinds", id=job["id"])["job"]["state_name"], "dead")
+        (kind,) = api("queue-kinds", queue="kinds")["kinds"]
+        self.assertEqual((kind["tag"], kind["succeeded"], kind["failed"]), ('mail"', 0, 1))
+        self.assertIn('holdfast_kind_failed_total{queue="kinds",kind="mail%22"} 1', node_metrics())
 
 
 if __name__ == "__main__":

@@ -61,6 +61,7 @@ SAMPLES: dict[str, Fields] = {
     "PUSH_REPORT": {"gateway": "test", "reports": [{"queue": f"queue{i}", "version": 1} for i in range(100)]},
     "QUEUE_CONTENTS": {"queue": "ready"},
     "QUEUE_GROUPS": {"queue": "ready"},
+    "QUEUE_KINDS": {"queue": "ready"},
     "QUEUE_HISTORY": {"queue": "ready"},
     "QUEUE_LIST": {"limit": ITEMS // 4},
     "QUEUE_SEARCH": {"limit": ITEMS // 4},

@@ -907,6 +907,66 @@ static void a_part_is_told_of_its_last_try_and_its_cancel(void **state)
     hf_client_close(client);
 }
 
+struct import {
+    struct seen seen; /* It comes first, because the callbacks of options_of get this struct. */
+    char resumed_at[16];
+    int saved;
+};
+
+static enum hf_outcome on_import(void *ctx, struct hf_consumer *consumer, const struct hf_message *m)
+{
+    struct import *import = ctx;
+    const struct hf_bytes checkpoint = hf_consumer_checkpoint(consumer);
+
+    snprintf(import->resumed_at, sizeof import->resumed_at, "%.*s", (int)checkpoint.len,
+             checkpoint.data != NULL ? (const char *)checkpoint.data : "");
+    return on_message(ctx, consumer, m);
+}
+
+static void on_saved(void *ctx, const struct hf_error *error)
+{
+    assert_status(error->status, HF_OK);
+    ((struct import *)ctx)->saved++;
+}
+
+static void a_job_resumes_at_its_checkpoint_after_the_pause_of_its_group(void **state)
+{
+    struct hf_client *client = client_of(*state);
+    struct import import = {.seen.answer = HF_OUTCOME_LATER};
+    struct hf_consumer_options options = options_of(&import.seen, 1);
+    const struct hf_send_entry entry = {.body = hf_text("0"), .group = hf_text("customer")};
+    const struct hf_receive receive = {.queues = (const char *[]){"resumed"}, .queue_count = 1};
+    const struct hf_bytes receipt = last_of(&import.seen);
+    struct hf_send_result sent;
+    struct hf_consumer *consumer;
+    struct hf_messages *messages;
+    struct hf_error error;
+
+    options.on_message = on_import;
+    assert_status(hf_queue_create(client, "resumed", NULL, 0, NULL, &error), HF_OK);
+    assert_status(hf_send_batch(client, "resumed", &entry, 1, &sent, &error), HF_OK);
+    assert_status(hf_consumer_open(client, "resumed", &options, &consumer, &error), HF_OK);
+    POLL_UNTIL(client, import.seen.begun[0] == 1);
+    assert_status(hf_consumer_save_checkpoint(consumer, receipt, hf_text("row 7"), on_saved, &import),
+                  HF_OK);
+    assert_status(hf_consumer_save_checkpoint(consumer, receipt, hf_text("row 8"), on_saved, &import),
+                  HF_E_IN_USE);
+    POLL_UNTIL(client, import.saved == 1);
+    assert_status(hf_consumer_pause_group(consumer, receipt, 3600000), HF_OK);
+    POLL_UNTIL(client, import.seen.total_ended == 1);
+    assert_status(hf_queue_resume_group(client, "resumed", "customer", &error), HF_OK);
+    POLL_UNTIL(client, import.seen.begun[0] == 2);
+    assert_string_equal(import.resumed_at, "row 7");
+    assert_status(hf_consumer_stop(consumer), HF_OK);
+    assert_status(hf_consumer_settle(consumer, receipt, HF_OUTCOME_RELEASE, NULL), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
+    assert_status(hf_receive(client, &receive, &messages, &error), HF_OK);
+    assert_int_equal(messages->count, 1);
+    assert_int_equal(hf_message_checkpoint(messages, 0).len, strlen("row 7"));
+    hf_messages_free(messages);
+    hf_client_close(client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -926,6 +986,7 @@ int main(void)
         cluster_unit_test(a_transaction_calls_back),
         cluster_unit_test(a_heartbeat_calls_back),
         cluster_unit_test(a_part_is_told_of_its_last_try_and_its_cancel),
+        cluster_unit_test(a_job_resumes_at_its_checkpoint_after_the_pause_of_its_group),
         cluster_unit_test(a_node_tells_of_itself),
     };
 

@@ -453,7 +453,10 @@ static void make_settle_entry(enum settle_kind kind, struct op_settle_entry *ent
     }
     if (kind != SETTLE_EXTEND) {
         entry->progress = (struct slice){0};
+        entry->checkpoint = (struct slice){0};
     }
+    entry->pause_group &= kind == SETTLE_RELEASE && entry->delay.set;
+    entry->max_failures = kind == SETTLE_FAIL ? entry->max_failures : 0;
     if (kind < SETTLE_RELEASE) {
         entry->reason = (struct slice){0};
     } else if (entry->reason.data != NULL) {
@@ -636,6 +639,7 @@ static void make_consistent(struct dice *r, struct arena *arena,
         settle->closed = settle->closed && settle->kind == SETTLE_RELEASE;
         for (uint32_t i = 0; i < settle->count; i++) {
             make_settle_entry(settle->kind, &settle->entries[i]);
+            settle->any_delivery &= settle->entries[i].checkpoint.data == NULL;
         }
         break;
     case OP_QUEUE_PURGE:

@@ -358,6 +358,7 @@ static void draw_settle(struct episode *e, struct op_request *q)
     op->closed = op->kind == SETTLE_RELEASE && !op->undelivered && one_in(e, 4);
     /* The leader logs it as undelivered: here it says nothing. */
     op->untouched = op->kind == SETTLE_RELEASE && one_in(e, 8);
+    draw_job_control(e, op);
 }
 
 static void draw_kick(struct episode *e, struct op_request *q)

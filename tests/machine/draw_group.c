@@ -74,6 +74,7 @@ static void draw_group_release(struct episode *e, struct op_request *q)
                                 RECEIPT_BYTES),
             .delay = {delayed, delayed ? 20000 : 0}};
     }
+    draw_job_control(e, &q->settle);
 }
 
 /* The oldest message of the group that is in a state drawn at random. */
@@ -148,6 +149,9 @@ void draw_group(struct episode *e, struct op_request *q, struct model_config *co
         draw_group_order(e, queue, q, config);
     } else if (e->model.level >= 10 && one_in(e, 30)) {
         draw_purge_group(e, q);
+    } else if (e->model.level >= 11 && one_in(e, 20)) {
+        draw_resume_group(e, q);
+        q->queue_resume_group.queue = name;
     } else if (is_mixed && one_in(e, 12)) {
         draw_group_fair(e, queue, q, config);
     } else if (dice < 2) {

@@ -142,6 +142,9 @@ static bool do_item(struct episode *e, const struct op_tx_item *item, bool overf
     *status = item->kind == TX_SEND     ? reply->send.results[0].error.status
               : item->kind == TX_CANCEL ? reply->error.status
                                         : reply->settle.results[0].error.status;
+    if (q.op == OP_MODIFY && reply->modify.more) {
+        *status = HF_E_TOO_LARGE; /* A transaction cannot take a further step. */
+    }
     return true;
 }
 

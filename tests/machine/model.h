@@ -183,6 +183,7 @@ struct model_message {
     uint32_t cancelled_in; /* the number of the queue that has its late cancel; 0 = none */
     bool is_dead_letter;
     uint32_t progress_epoch, progress_len; /* of the last progress that it reported */
+    struct slice checkpoint; /* It is a constant of model_job.c, or absent. */
 };
 
 struct model_gone {
@@ -308,6 +309,7 @@ struct model_queue {
         int64_t next_ns;
         bool waits; /* this and the rest: of a group only */
         int64_t due_ms;
+        int64_t paused_until_ms;
         int changes;       /* of the limit, since due_ms was computed */
     } rates[MODEL_GROUPS]; /* [0]: of the queue */
     uint64_t turn; /* the last one */

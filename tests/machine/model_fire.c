@@ -36,6 +36,7 @@ void model_dead_letter(struct model *m, struct model_message *msg, int to,
                        enum model_cause cause)
 {
     static const char *const reasons[] = {[MODEL_USED_UP] = "max_failures",
+                                          [MODEL_OUT_OF_TRIES] = "max_failures",
                                           [MODEL_CRASHED] = "max_crashes",
                                           [MODEL_REJECTED] = "rejected",
                                           [MODEL_EXPIRED] = "expired",
@@ -58,7 +59,7 @@ void model_dead_letter(struct model *m, struct model_message *msg, int to,
                                               : m->now_ms,
         .first_received_ms = m->level >= 8 ? msg->first_received_ms : 0,
         .was_held = msg->was_held,
-        .used_up = cause == MODEL_USED_UP};
+        .used_up = cause == MODEL_USED_UP || cause == MODEL_OUT_OF_TRIES};
     memcpy(letter->last_error, msg->error, sizeof msg->error);
     (void)snprintf(letter->error, sizeof letter->error, "%s",
                    cause >= MODEL_EXPIRED ? reasons[cause] : msg->error);

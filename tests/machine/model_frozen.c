@@ -151,6 +151,7 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
         BY_NAME(QUEUE_SET, queue_set, queue);
         BY_NAME(QUEUE_PURGE, queue_purge, queue);
         BY_NAME(QUEUE_PURGE_GROUP, queue_purge_group, queue);
+        BY_NAME(QUEUE_RESUME_GROUP, queue_resume_group, queue);
         BY_NAME(PAUSE, pause, queue);
         BY_NAME(SETTLE, settle, queue);
         BY_NAME(KICK, kick, queue);

@@ -48,7 +48,14 @@
 void model_clear_suspicion(struct model_message *msg);
 bool model_has_crashed_too_often(const struct model_config *c, const struct model_message *msg);
 
-enum model_cause { MODEL_USED_UP, MODEL_CRASHED, MODEL_REJECTED, MODEL_EXPIRED, MODEL_DISPLACED };
+enum model_cause {
+    MODEL_USED_UP,
+    MODEL_OUT_OF_TRIES, /* by the `max_failures` of a fail, and not by that of the queue */
+    MODEL_CRASHED,
+    MODEL_REJECTED,
+    MODEL_EXPIRED,
+    MODEL_DISPLACED
+};
 
 #define MODEL_MEMORY_MS 300000 /* how long acks and attempts are remembered */
 
@@ -445,5 +452,7 @@ void model_rate_refund(struct model *m, int queue, int group, int64_t taken_ms);
 void model_rate_configure(struct model *m, int queue, const struct model_config *c);
 void model_rate_fire(struct model *m, int queue);
 void model_rate_review(struct model *m, int queue, int group);
+/* Pause a group until this time, or resume it with 0. */
+void model_rate_pause(struct model *m, int queue, int group, int64_t until_ms);
 
 #endif

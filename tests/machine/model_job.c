@@ -107,6 +107,32 @@ void model_job_purge(struct model *m, int queue, const struct op_queue_purge *op
 
 /* ---- drawing ---- */
 
+/* The checkpoints are beginnings of this, so their lengths tell them apart. */
+static const uint8_t checkpoint_bytes[LIMIT_CHECKPOINT] = "row 1234";
+
+struct slice model_job_checkpoint(struct slice drawn)
+{
+    return drawn.len > 0 ? slice_of(checkpoint_bytes, drawn.len) : (struct slice){0};
+}
+
+void draw_job_control(struct episode *e, struct op_settle *op)
+{
+    static const uint32_t lengths[] = {0, 5, 5, 6, 8, LIMIT_CHECKPOINT};
+
+    for (uint32_t i = 0; e->model.level >= 11 && i < op->count; i++) {
+        struct op_settle_entry *entry = &op->entries[i];
+
+        if (op->kind == SETTLE_EXTEND && entry->delay.value > 0 && !op->any_delivery &&
+            !one_in(e, 3)) {
+            entry->checkpoint = slice_of(checkpoint_bytes, lengths[below(e, 6)]);
+        } else if (op->kind == SETTLE_RELEASE && entry->delay.set) {
+            entry->pause_group = one_in(e, 2);
+        } else if (op->kind == SETTLE_FAIL && one_in(e, 4)) {
+            entry->max_failures = 1 + (uint32_t)below(e, 3);
+        }
+    }
+}
+
 void draw_job_report(struct episode *e, enum settle_kind kind,
                      struct op_settle_entry *entry)
 {
@@ -186,6 +212,10 @@ static bool check_live(struct episode *e, const struct model_message *msg)
         return model_differ(&e->model, "job %llu is in state %d, should be %d",
                             (unsigned long long)msg->id, (int)got->state,
                             (int)state_of(&e->model, msg));
+    }
+    if (!slice_equal(got->checkpoint, msg->checkpoint)) {
+        return model_differ(&e->model, "job %llu has another checkpoint",
+                            (unsigned long long)msg->id);
     }
     return got->progress.len == (has_progress ? msg->progress_len : 0) ||
            model_differ(&e->model, "job %llu has another progress",

@@ -17,6 +17,10 @@ void model_job_configure(struct model *m, int queue);
 void model_job_fire(struct model *m, int queue);
 void model_job_purge(struct model *m, int queue, const struct op_queue_purge *op);
 
+/* The constant that equals this drawn checkpoint, and outlives its request. */
+struct slice model_job_checkpoint(struct slice drawn);
+/* Add a checkpoint, a pause of the group or a limit on failures to a settle, or do not. */
+void draw_job_control(struct episode *e, struct op_settle *op);
 /* Add a result or a progress to a settle entry, or do not. */
 void draw_job_report(struct episode *e, enum settle_kind kind,
                      struct op_settle_entry *entry);

@@ -310,6 +310,7 @@ bool model_check_received(struct model *m, const struct model_message *msg,
     model_describe(m, msg, &shown);
     wanted->receipt = own->receipt;
     wanted->version = 0;
+    wanted->checkpoint = msg->checkpoint;
     wanted->last_try = model_is_given_up(c, &failed);
     if (op->isolate) {
         wanted->suspect = (enum suspicion)(msg->expiries < 2 ? msg->expiries : 2);

@@ -1,5 +1,6 @@
 /* model_modify.c: schedule control, and looking messages up by key. */
 #include "proto/pack.h"
+#include "proto/bytes.h"
 #include "tests/machine/model_inside.h"
 
 #include <stdio.h>
@@ -222,6 +223,8 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
                          int64_t due_ms, const struct op_reply *reply)
 {
     uint32_t mask = 1u << (op->key.data[1] - '0');
+    /* A step also visits purged and acked messages, so only the machine knows where it ends. */
+    const uint64_t last = reply->modify.more ? bytes_get_u64(reply->modify.cursor.data) : UINT64_MAX;
     struct model_message first = {.id = 0};
     struct model_message *msg;
     uint64_t after = 0;
@@ -232,7 +235,7 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
     for (uint32_t i = 0; op->cursor.data != NULL && i < op->cursor.len; i++) {
         after = after << 8 | op->cursor.data[i];
     }
-    while ((msg = next_of_key(m, queue, mask, after)) != NULL) {
+    while ((msg = next_of_key(m, queue, mask, after)) != NULL && msg->id <= last) {
         struct model_message before = *msg;
         int verdict = verdict_of(m, op, msg);
 
@@ -249,7 +252,10 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
         skipped += verdict != HF_E_MESSAGE_NOT_FOUND;
         refused = refused == HF_E_MESSAGE_NOT_FOUND ? verdict : refused;
     }
-    if (done == 0) {
+    if (done + skipped > LIMIT_BATCH) {
+        return model_differ(m, "a change by key has visited more messages than one step may");
+    }
+    if (done == 0 && !reply->modify.more) {
         return model_same_status(m, reply->error.status, refused);
     }
     return model_same_status(m, reply->error.status, HF_OK) &&
@@ -261,7 +267,7 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
             model_differ(m, "%llu left, should be %llu",
                          (unsigned long long)reply->modify.skipped,
                          (unsigned long long)skipped)) &&
-           check_shown(m, &reply->modify, &first, model_find(m, first.id));
+           (done == 0 || check_shown(m, &reply->modify, &first, model_find(m, first.id)));
 }
 
 bool model_cancel_repeats(struct model *m, bool topic, const struct op_modify *op,

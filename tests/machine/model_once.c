@@ -202,6 +202,7 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
     msg->retry_policy = model_retry_of(e->retry);
     model_bundle_join(m, msg, e);
     msg->epoch += msg->epoch != 0;
+    msg->checkpoint = (struct slice){0};
     msg->version++;
     msg->retry = false;
     msg->lapsed = false;

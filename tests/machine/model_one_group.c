@@ -107,12 +107,32 @@ bool model_purge_group(struct model *m, const struct op_request *q,
                          (unsigned long long)count));
 }
 
+/* ---- the end of a pause ---- */
+
+void draw_resume_group(struct episode *e, struct op_request *q)
+{
+    q->op = OP_QUEUE_RESUME_GROUP;
+    q->queue_resume_group.queue = draw_queue_name(e);
+    q->queue_resume_group.group = slice_text(model_groups[draw_name(e)]);
+}
+
+bool model_resume_group(struct model *m, const struct op_request *q,
+                        const struct op_reply *reply)
+{
+    const int queue = model_queue_of(m, q->queue_resume_group.queue);
+
+    if (queue >= 0) {
+        model_rate_pause(m, queue, model_group_of(q->queue_resume_group.group), 0);
+    }
+    return model_same_status(m, reply->error.status, queue >= 0 ? HF_OK : HF_E_QUEUE_NOT_FOUND);
+}
+
 /* ---- the reads ---- */
 
 static struct op_group_info expected_info(const struct episode *e, int queue, int group)
 {
     const struct model *m = &e->model;
-    struct op_group_info info = {0};
+    struct op_group_info info = {.paused_until = m->queues[queue].rates[group].paused_until_ms};
 
     for (const struct model_message *msg = m->messages; msg < m->messages + m->count;
          msg++) {
@@ -168,6 +188,7 @@ static bool check_counts(struct episode *e, int queue, int group)
     return (got.ready == want.ready && got.leased == want.leased &&
             got.retrying == want.retrying && got.parked == want.parked &&
             got.oldest_ready_ms == want.oldest_ready_ms &&
+            got.paused_until == want.paused_until &&
             (all->cursor.data != NULL || listed == want.ready + want.retrying)) ||
            model_differ(&e->model, "group %s has the wrong counts or age",
                         model_groups[group]);

@@ -11,6 +11,10 @@ void draw_purge_group(struct episode *e, struct op_request *q);
 bool model_purge_group(struct model *m, const struct op_request *q,
                        const struct op_reply *reply);
 
+void draw_resume_group(struct episode *e, struct op_request *q);
+bool model_resume_group(struct model *m, const struct op_request *q,
+                        const struct op_reply *reply);
+
 /* Compare QUEUE_GROUPS, and PEEK with `group`, with the model. */
 bool compare_groups(struct episode *e, int queue);
 

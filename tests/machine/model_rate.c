@@ -39,8 +39,8 @@ bool model_rate_allows(const struct model *m, int queue, int group)
 {
     const struct model_queue *q = &m->queues[queue];
 
-    return step_ns(&q->config, group) == 0 ||
-           next_ns(m, q, group) <= m->now_ms * NS_PER_MS;
+    return q->rates[group].paused_until_ms == 0 &&
+           (step_ns(&q->config, group) == 0 || next_ns(m, q, group) <= m->now_ms * NS_PER_MS);
 }
 
 static int64_t ceil_ms(int64_t ns)
@@ -49,7 +49,7 @@ static int64_t ceil_ms(int64_t ns)
 }
 
 /* A group waits, or its bucket is kept until the whole second after it is full. */
-static void plan(const struct model *m, int queue, int group, struct model_queue *q)
+static void plan_rate(const struct model *m, int queue, int group, struct model_queue *q)
 {
     struct model_rate *r = &q->rates[group];
     int64_t full_ms = ceil_ms(stored_next_ns(q, group) + depth_ns(&q->config, group));
@@ -62,6 +62,36 @@ static void plan(const struct model *m, int queue, int group, struct model_queue
     r->due_ms =
         r->waits ? ceil_ms(stored_next_ns(q, group)) : (full_ms / 1000 + 1) * 1000;
     r->changes = 0;
+}
+
+static void plan(const struct model *m, int queue, int group, struct model_queue *q)
+{
+    struct model_rate *r = &q->rates[group];
+    const int64_t paused_until_ms = r->paused_until_ms;
+
+    r->paused_until_ms = 0;
+    plan_rate(m, queue, group, q);
+    if (paused_until_ms > m->now_ms) {
+        r->waits = true;
+        r->due_ms = r->paused_until_ms = paused_until_ms;
+    }
+}
+
+void model_rate_pause(struct model *m, int queue, int group, int64_t until_ms)
+{
+    struct model_rate *r = &m->queues[queue].rates[group];
+    const bool has_waited = r->waits;
+
+    if (until_ms == 0 && r->paused_until_ms == 0) {
+        return;
+    }
+    if (until_ms == 0 || until_ms > r->paused_until_ms) {
+        r->paused_until_ms = until_ms;
+    }
+    plan(m, queue, group, &m->queues[queue]);
+    if (r->waits != has_waited) {
+        model_group_review(m, queue, group);
+    }
 }
 
 void model_rate_charge(struct model *m, int queue, int group)
@@ -86,10 +116,10 @@ void model_rate_refund(struct model *m, int queue, int group, int64_t taken_ms)
     const int64_t back = step - (r->last_ms - taken_ms) * NS_PER_MS;
     const int64_t least = r->last_ms * NS_PER_MS - depth_ns(&q->config, group);
 
-    if (step == 0 || r->last_ms == 0) {
+    if (step == 0 || (r->last_ms == 0 && r->paused_until_ms == 0)) {
         return;
     }
-    if (back >= 0 && back <= step) {
+    if (r->last_ms != 0 && back >= 0 && back <= step) {
         r->next_ns = stored_next_ns(q, group) - back;
         r->next_ns = r->next_ns > least ? r->next_ns : least;
     }
@@ -107,7 +137,7 @@ void model_rate_configure(struct model *m, int queue, const struct model_config 
     }
     for (int g = 1; g < MODEL_GROUPS; g++) {
         q->rates[g].changes +=
-            q->rates[g].last_ms != 0 &&
+            q->rates[g].due_ms != 0 &&
             (step_ns(c, g) != step_ns(&q->config, g) ||
              (c->group_rate != 0 && c->rate_burst != q->config.rate_burst));
     }
@@ -131,7 +161,7 @@ void model_rate_fire(struct model *m, int queue)
             const struct model_rate *r = &q->rates[g];
             const struct model_rate *best = &q->rates[first];
 
-            if (r->last_ms != 0 && (r->changes > 0 || r->due_ms <= m->now_ms) &&
+            if (r->due_ms != 0 && (r->changes > 0 || r->due_ms <= m->now_ms) &&
                 (first == 0 || r->changes > best->changes ||
                  (r->changes == best->changes && r->due_ms < best->due_ms))) {
                 first = g;

@@ -146,6 +146,7 @@ static const struct row {
     {.command = OP_TOKEN_REVOKE}, {.command = OP_GRANT_SET}, {.command = OP_SIGN_IN_SET},
     {.command = OP_PUSH_SET}, {.command = OP_PUSH_REMOVE}, {.command = OP_PUSH_CONTROL},
     {.command = OP_THAW}, {.command = OP_BUNDLE_OPEN}, {.command = OP_BUNDLE_RELEASE},
+    {.command = OP_QUEUE_RESUME_GROUP},
     {.command = COMMAND_GRACE}, {.command = COMMAND_LEVEL}, {.command = COMMAND_SKIP},
     /* clang-format on */
 };

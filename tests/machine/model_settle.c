@@ -115,6 +115,8 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     const bool has_failed = op->kind == SETTLE_FAIL || op->kind == SETTLE_EXTEND;
     bool parked = false;
     bool given_up = false;
+    enum model_cause cause = op->kind == SETTLE_REJECT ? MODEL_REJECTED : MODEL_USED_UP;
+    int64_t paused_until_ms = 0;
     struct model_message ended;
     uint64_t id = msg->id;
     const int queue = msg->queue;
@@ -131,6 +133,12 @@ static bool end_attempt(struct model *m, struct model_message *msg,
         model_end_attempt(m, msg, op->kind != SETTLE_RELEASE);
     }
     model_leave(m, msg);
+    wait = op->backoff && wait > q->config.max_delay ? q->config.max_delay : wait;
+    if (e->pause_group && wait > 0 && model_is_ordered(msg)) {
+        model_rate_pause(m, queue, group, m->now_ms + wait);
+        paused_until_ms = q->rates[group].paused_until_ms;
+        wait = 0;
+    }
     if (e->has_rank) {
         msg->version += e->rank != msg->priority;
         msg->priority = (uint32_t)e->rank;
@@ -167,8 +175,11 @@ static bool end_attempt(struct model *m, struct model_message *msg,
          (q->config.by_deliveries != 0 && !op->undelivered))) {
         given_up = true;
     }
-    if (model_over(m, msg, given_up,
- op->kind == SETTLE_REJECT ? MODEL_REJECTED : MODEL_USED_UP)) {
+    if (!given_up && e->max_failures != 0 && msg->failures >= e->max_failures) {
+        given_up = true;
+        cause = MODEL_OUT_OF_TRIES;
+    }
+    if (model_over(m, msg, given_up, cause)) {
         const struct model_message *left = model_find(m, id);
 
         if (op->undelivered && group != 0) { /* the refund of its rate may open the group */
@@ -185,7 +196,6 @@ static bool end_attempt(struct model *m, struct model_message *msg,
         model_enter(m, msg, MESSAGE_PARKED);
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_PARKED, 0);
     }
-    wait = op->backoff && wait > q->config.max_delay ? q->config.max_delay : wait;
     if (by_policy) {
         struct model_message counted = *msg;
         const int64_t least = wait;
@@ -218,7 +228,8 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     ended.state = msg->state;
     ended.due_ms = msg->due_ms;
     model_return_run(m, &ended, op->undelivered);
-    return expect_settle(m, got, HF_OK, late, false, false, ended.state, ended.due_ms);
+    return expect_settle(m, got, HF_OK, late, false, false, ended.state,
+                         paused_until_ms != 0 ? paused_until_ms : ended.due_ms);
 }
 
 static bool extend(struct model *m, struct model_message *msg,
@@ -255,7 +266,8 @@ static bool extend(struct model *m, struct model_message *msg,
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
     if (due_ms > cap) {
-        if ((cap <= m->now_ms || (leased && cap == msg->due_ms)) && !(leased && isolation)) {
+        if ((cap <= m->now_ms || (leased && cap == msg->due_ms)) &&
+            !(leased && (isolation || e->checkpoint.data != NULL))) {
             return expect_settle(m, got, HF_E_LEASE_CAP_REACHED, false, false, false,
                                  msg->state, msg->due_ms);
         }
@@ -265,6 +277,11 @@ static bool extend(struct model *m, struct model_message *msg,
     meet(m, SETTLE_EXTEND, msg);
     msg->excused = isolation != 0 ? isolation == ISOLATION_END : msg->excused;
     msg->alone |= isolation == ISOLATION_BEGIN && m->level >= 10;
+    if (e->checkpoint.data != NULL && !slice_equal(e->checkpoint, msg->checkpoint)) {
+        msg->checkpoint = model_job_checkpoint(e->checkpoint);
+        model_clear_suspicion(msg);
+        msg->excused = true;
+    }
     model_leave(m, msg);
     msg->due_ms = due_ms;
     msg->lapsed = false;
@@ -287,6 +304,7 @@ static void finish(struct model *m, struct model_message *msg,
         (void)snprintf(msg->error, sizeof msg->error, "%.*s", (int)ack->last_error.len,
                        (const char *)ack->last_error.data);
     }
+    msg->checkpoint = (struct slice){0};
     m->queues[msg->queue].acked_total++;
     model_settled(m, msg);
     model_remember(m, msg->id, GONE_ACKED, msg->epoch);

@@ -83,6 +83,7 @@ static const struct {
     {OP_RECOVER, 6, draw_recover, model_recover},
     {OP_RETRYING_CHANGE, 7, draw_failed, model_failed},
     {OP_QUEUE_PURGE_GROUP, 10, draw_purge_group, model_purge_group},
+    {OP_QUEUE_RESUME_GROUP, 11, draw_resume_group, model_resume_group},
 };
 
 #define ROWS (sizeof rows / sizeof rows[0])

@@ -29,7 +29,7 @@ static const unsigned logged[] = {
     OP_TOPIC_CREATE, OP_TOPIC_DELETE, OP_TOPIC_SUBSCRIBE, OP_TOPIC_UNSUBSCRIBE, OP_TOPIC_LABEL,
     OP_PUBLISH,      OP_PAUSE,        OP_REPLAY,       OP_REDRIVE_START,
     OP_REDRIVE_CONTROL, OP_USER_SET,  OP_USER_REMOVE,  OP_TOKEN_CREATE,
-    OP_QUEUE_PURGE_GROUP,
+    OP_QUEUE_PURGE_GROUP, OP_QUEUE_RESUME_GROUP,
     OP_TOKEN_REVOKE, OP_GRANT_SET,    OP_RECLAIM,      OP_POLICY_SET,  OP_USER_LIMIT,
     OP_PUSH_SET,     OP_PUSH_REMOVE,  OP_PUSH_CONTROL};
 
@@ -282,6 +282,7 @@ static void aim(struct hostile *h, struct op_request *q)
                              [OP_QUEUE_DELETE] = &q->queue_delete.queue,
                              [OP_QUEUE_PURGE] = &q->queue_purge.queue,
                              [OP_QUEUE_PURGE_GROUP] = &q->queue_purge_group.queue,
+                             [OP_QUEUE_RESUME_GROUP] = &q->queue_resume_group.queue,
                              [OP_SEND] = &q->send.queue,
                              [OP_SETTLE] = &q->settle.queue,
                              [OP_KICK] = &q->kick.queue,

@@ -519,6 +519,12 @@ if [ "$level" -ge 2 ]; then
         for i in 1 2; do hf send recent "$i" --tag "t$i"; done
         for _ in 1 2; do hf fail recent "$(take recent)" --delay 300d; done
         hf failed retry recent --retrying --since 1h --tag t1
+        # A paused group, whose job has a checkpoint.
+        hf queue create resumed
+        hf send resumed import --group customer
+        receipt=$(take resumed)
+        HOLDFAST_QUEUE=resumed HOLDFAST_RECEIPT=$receipt HOLDFAST_LEASE_MS=60000 hf job checkpoint 'row 7'
+        hf release resumed "$receipt" --delay 300d --pause-group
     fi
     if [ "$level" -ge 9 ]; then
         # A topic that remembers the dedup id of a publish.

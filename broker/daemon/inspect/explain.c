@@ -9,7 +9,11 @@
 #include "proto/push_settings.h"
 #include "proto/tag_filter.h"
 
+#include <sys/param.h>
+
 #define GATEWAY_POLL_MS 2000
+/* The most bytes of filters that one request compares with the tags of the ready messages. */
+#define COMPARED_BYTES_MAX (4u << 20)
 
 struct survey {
     struct machine *machine;
@@ -24,12 +28,34 @@ struct survey {
     int64_t now_ms;
     /* From machine_read_mark, to limit the records that this request reads. */
     uint64_t mark;
+    struct slice last_filter; /* The workers of one program all have the same. */
+    uint64_t compared_bytes;
     struct explain_consumers found;
 };
 
 static bool is_gateway(const struct dispatch_session *s)
 {
     return slice_equal(slice_of(s->actor, s->actor_len), slice_text(USAGE_GATEWAY));
+}
+
+/* Remove the tags that this consumer takes from the unserved ones. In doubt, all count as served. */
+static void serve_tags(struct survey *v, struct slice filter, bool whole)
+{
+    struct explain_consumers *found = &v->found;
+    uint32_t kept = 0;
+
+    if (!whole && v->last_filter.len > 0 && slice_equal(filter, v->last_filter)) {
+        return;
+    }
+    v->last_filter = filter;
+    v->compared_bytes += (uint64_t)filter.len * found->unserved_count;
+    for (uint32_t i = 0;
+         !whole && v->compared_bytes <= COMPARED_BYTES_MAX && i < found->unserved_count; i++) {
+        if (!filter_takes(filter, found->unserved[i].tag)) {
+            found->unserved[kept++] = found->unserved[i];
+        }
+    }
+    found->unserved_count = kept;
 }
 
 /* Count a consumer, and whether its filter matches. For a whole queue, the filter is tried on all
@@ -44,6 +70,7 @@ static void add_consumer(struct survey *v, struct slice filter, bool whole,
         of_queue ? machine_may_receive(v->machine, v->e->queue, filter, whole)
                  : (whole && v->e->group.len > 0) || filter_takes(filter, v->next->tag);
 
+    serve_tags(v, filter, whole);
     v->found.count++;
     v->found.matching += matches;
     v->found.waiting += matches && waiting;
@@ -243,6 +270,8 @@ static void fill_reply(const struct explanation *e, const struct survey *v,
     out->run_time = (int64_t)v->found.pace.run_ms;
     out->earlier_run_time = (int64_t)v->found.pace.earlier_run_ms;
     out->backlog_time = v->found.backlog_ms;
+    out->unserved = v->found.unserved;
+    out->unserved_count = v->found.unserved_count;
     if (e->reason == EXPLAIN_BEHIND_GROUP) {
         out->behind = e->other.id;
     }
@@ -281,10 +310,16 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
     v.held = e.message.state == MESSAGE_LEASED ? &e.message
              : e.other.state == MESSAGE_LEASED ? &e.other
                                                : NULL;
+    v.found.unserved = arena_get(&d->arena, e.ready_tag_count * sizeof *v.found.unserved);
+    for (uint32_t i = 0; v.found.unserved != NULL && i < e.ready_tag_count; i++) {
+        v.found.unserved[v.found.unserved_count++].tag = e.ready_tags[i];
+    }
     for (const struct dispatch_session *one = d->inspect.listed; one != NULL;
          one = one->listed_next) {
         add_session(&v, one);
     }
+    v.found.unserved_count =
+        v.found.count > 0 ? MIN(v.found.unserved_count, LIMIT_UNSERVED_TAGS) : 0;
     name_holder(&v, viewer);
     if (e.reason == EXPLAIN_READY || e.other.state == MESSAGE_READY) {
         reply->error.status = find_push_target(d, &v);

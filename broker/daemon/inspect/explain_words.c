@@ -258,7 +258,7 @@ static void say_remedy(struct words *w, const struct explain_message *message)
 static void say_filter_mismatch(struct words *w, const struct explain_message *message)
 {
     if (message->tag.len > 0) {
-        say_text(w, "the tag \"", message->tag, "\" matches no consumer's filter");
+        say_text(w, "no worker takes its kind: the tag \"", message->tag, "\" matches no consumer's filter");
     } else {
         say(w, "every consumer filters by tag, and %s has none",
             is_of_queue(w) ? "the first" : "it");
@@ -313,7 +313,9 @@ static void say_ready(struct words *w)
     } else if (w->e->reason == EXPLAIN_FILTER_MISMATCH) {
         say(w, ", but ");
         say_filter_mismatch(w, &w->e->message);
-        say(w, ". Change a filter, or start a consumer without one.");
+        say(w, w->e->message.tag.len > 0
+                   ? ". Start a worker that knows this kind, or change a filter."
+                   : ". Change a filter, or start a consumer without one.");
     } else if (c->push != NULL) {
         say_active_push(w, c->push);
     } else if (c->waiting > 0) {
@@ -455,6 +457,15 @@ static void say_rate(struct words *w)
         unit->name);
     say_time(w, " The next delivery is allowed at ", e->until_ms);
     say(w, ".");
+}
+
+static void say_group_paused(struct words *w)
+{
+    say_ready_but(w, true);
+    say_time(w, " is paused until ", w->e->until_ms);
+    say_text(w, ", because one of its jobs asked for that. To end the pause, run "
+                "'holdfast queue resume ", w->op->queue, "");
+    say_text(w, " --group ", w->e->group, "'.");
 }
 
 static void say_single(struct words *w)
@@ -736,6 +747,22 @@ static void say_crasher(struct words *w)
         plural(e->crashes));
 }
 
+static void say_unserved(struct words *w)
+{
+    const struct explain_consumers *c = w->consumers;
+
+    if (c->unserved_count == 0 || (c->unserved_count == 1 &&
+                                   w->e->reason == EXPLAIN_FILTER_MISMATCH &&
+                                   slice_equal(c->unserved[0].tag, w->e->message.tag))) {
+        return;
+    }
+    say(w, " No worker takes the kind%s", plural(c->unserved_count));
+    for (uint32_t i = 0; i < c->unserved_count; i++) {
+        say_text(w, i == 0 ? " \"" : ", \"", c->unserved[i].tag, "\"");
+    }
+    say(w, ", so those jobs wait until one does.");
+}
+
 static void say_all(struct words *w)
 {
     switch (w->e->reason) {
@@ -782,6 +809,9 @@ static void say_all(struct words *w)
     case EXPLAIN_RATE_LIMIT:
     case EXPLAIN_GROUP_RATE_LIMIT:
         say_rate(w);
+        break;
+    case EXPLAIN_GROUP_PAUSED:
+        say_group_paused(w);
         break;
     case EXPLAIN_SINGLE_ACTIVE_CONSUMER:
         say_single(w);
@@ -830,6 +860,7 @@ struct slice explain_words(const struct op_explain *op, const struct explanation
         return (struct slice){0};
     }
     say_all(&w);
+    say_unserved(&w);
     say_crasher(&w);
     say_pace(&w);
     explain_room_say(w.out, &consumers->room);

@@ -13,6 +13,9 @@ struct explain_consumers {
     uint32_t matching;   /* Consumers whose filter matches the message. */
     uint32_t waiting;    /* Matching consumers that would take a message now. */
     struct slice filter; /* The filter of one consumer that does not match. */
+    /* For a whole queue: tags of ready messages that no consumer's filter matches. */
+    struct op_unserved_kind *unserved;
+    uint32_t unserved_count;
     /* The time since the last receive through a gateway, or -1 if there was none. */
     int64_t idle_ms;
     /* The user and address of the consumer that holds this message, or the message that blocks

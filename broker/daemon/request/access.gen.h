@@ -117,6 +117,8 @@
     [OP_BUNDLE_SHOW] = {.needs = RIGHT_VIEW | RIGHT_SEND, .name = OF(bundle_show.queue)}, \
     [OP_BUNDLE_LIST] = {.needs = RIGHT_VIEW | RIGHT_SEND, .name = OF(bundle_list.queue)}, \
     [OP_BUNDLE_RELEASE] = {.needs = RIGHT_SCHEDULE, .name = OF(bundle_release.queue)}, \
+    [OP_QUEUE_RESUME_GROUP] = {.needs = RIGHT_MANAGE, .name = OF(queue_resume_group.queue)}, \
+    [OP_QUEUE_KINDS] = {.needs = RIGHT_VIEW, .name = OF(queue_kinds.queue)}, \
     [OP_RECEIVE_WITHDRAW] = {.needs = ANYBODY},
 
 #endif

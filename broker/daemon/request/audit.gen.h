@@ -200,6 +200,7 @@
     {OP_RECOVER, 450, "route_when_due", ""}, \
     {OP_RECOVER, 170, "done", ""}, \
     {OP_BUNDLE_CANCEL, 356, "bundle={}", ""}, \
-    {OP_BUNDLE_RELEASE, 356, "bundle={}", ""},
+    {OP_BUNDLE_RELEASE, 356, "bundle={}", ""}, \
+    {OP_QUEUE_RESUME_GROUP, 7, "group={}", ""},
 
 #endif

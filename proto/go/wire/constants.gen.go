@@ -232,6 +232,10 @@ const (
 	OpBundleList Op = 118
 	// OpBundleRelease: BUNDLE_RELEASE.
 	OpBundleRelease Op = 119
+	// OpQueueResumeGroup: QUEUE_RESUME_GROUP.
+	OpQueueResumeGroup Op = 120
+	// OpQueueKinds: QUEUE_KINDS.
+	OpQueueKinds Op = 121
 	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
 	OpReceiveWithdraw Op = 127
 )
@@ -462,6 +466,10 @@ func (v Op) String() string {
 		return "BUNDLE_LIST"
 	case OpBundleRelease:
 		return "BUNDLE_RELEASE"
+	case OpQueueResumeGroup:
+		return "QUEUE_RESUME_GROUP"
+	case OpQueueKinds:
+		return "QUEUE_KINDS"
 	case OpReceiveWithdraw:
 		return "RECEIVE_WITHDRAW"
 	}

@@ -1357,6 +1357,14 @@ type SettleEntry struct {
 	Means AckMeaning
 	// LastError: the job's error; a longer string loses its middle. Only for ack, and ignored without means.
 	LastError string
+	// Checkpoint: a value that the job's later attempts get; an empty one removes it. Only for an extend by more
+	// than 0, and not with any_delivery.
+	Checkpoint []byte
+	// PauseGroup: the message's whole group waits for delay. Only for a release with delay.
+	PauseGroup bool
+	// MaxFailures: dead-letter the message if it now has this many failures. The queue's own limit applies too. Only
+	// for fail.
+	MaxFailures uint32
 }
 
 func (r *SettleEntry) encode(e *encoder) {
@@ -1391,6 +1399,18 @@ func (r *SettleEntry) encode(e *encoder) {
 		e.field(&m, 98)
 		e.text(r.LastError)
 	}
+	if r.Checkpoint != nil {
+		e.field(&m, 840)
+		e.bytes(r.Checkpoint)
+	}
+	if r.PauseGroup {
+		e.field(&m, 841)
+		e.bool(r.PauseGroup)
+	}
+	if r.MaxFailures != 0 {
+		e.field(&m, 842)
+		e.uint(uint64(r.MaxFailures))
+	}
 	e.endRecord(m)
 }
 
@@ -1413,6 +1433,12 @@ func (r *SettleEntry) decode(d *decoder) {
 			r.Means = AckMeaning(d.uint())
 		case 98:
 			r.LastError = d.text()
+		case 840:
+			r.Checkpoint = d.bytes()
+		case 841:
+			r.PauseGroup = d.bool()
+		case 842:
+			r.MaxFailures = uint32(d.uint())
 		default:
 			d.skip()
 		}
@@ -3682,7 +3708,7 @@ func (r *ReceiveCancelRequest) decode(d *decoder) {
 type QueueGroupsRequest struct {
 	// Queue: name of the queue.
 	Queue string
-	// Group: only this group; the list is empty if it has no message that counts.
+	// Group: only this group; the list is empty if it is not paused and has no message that counts.
 	Group string
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
@@ -6481,6 +6507,60 @@ func (r *BundleReleaseRequest) decode(d *decoder) {
 	}
 }
 
+// QueueResumeGroupRequest is the protocol's record queue_resume_group.
+type QueueResumeGroupRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Group: name of the group.
+	Group string
+}
+
+func (r *QueueResumeGroupRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 7)
+	e.text(r.Group)
+	e.endRecord(m)
+}
+
+func (r *QueueResumeGroupRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 7:
+			r.Group = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// QueueKindsRequest is the protocol's record queue_kinds.
+type QueueKindsRequest struct {
+	// Queue: name of the queue.
+	Queue string
+}
+
+func (r *QueueKindsRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.endRecord(m)
+}
+
+func (r *QueueKindsRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // ReceiveWithdrawRequest is the protocol's record receive_withdraw.
 type ReceiveWithdrawRequest struct {
 	// RequestID: id of the request that waits.
@@ -7553,7 +7633,7 @@ type QueueInfo struct {
 	RateLimitedUntil time.Time
 	// RateLimitedMs: ms spent at the limit of rate since the queue was created.
 	RateLimitedMs uint64
-	// RateLimitedGroups: groups that must wait for group_rate.
+	// RateLimitedGroups: groups that must wait for group_rate, or are paused.
 	RateLimitedGroups uint64
 	// Dead: its dead letters: parked messages, and those in its dead-letter queue that came from it.
 	Dead uint64
@@ -8566,6 +8646,8 @@ type Message struct {
 	BundleQueue string
 	// Crashes: number of its crashes in a row.
 	Crashes uint32
+	// Checkpoint: only in a message that was received: the last checkpoint that an attempt has saved.
+	Checkpoint []byte
 }
 
 func (r *Message) encode(e *encoder) {
@@ -8702,6 +8784,10 @@ func (r *Message) encode(e *encoder) {
 		e.field(&m, 740)
 		e.uint(uint64(r.Crashes))
 	}
+	if r.Checkpoint != nil {
+		e.field(&m, 840)
+		e.bytes(r.Checkpoint)
+	}
 	e.endRecord(m)
 }
 
@@ -8774,6 +8860,8 @@ func (r *Message) decode(d *decoder) {
 			r.BundleQueue = d.text()
 		case 740:
 			r.Crashes = uint32(d.uint())
+		case 840:
+			r.Checkpoint = d.bytes()
 		default:
 			d.skip()
 		}
@@ -10741,6 +10829,8 @@ type GroupInfo struct {
 	OldestReady time.Duration
 	// RateLimitedUntil: Unix ms until which group_rate holds the group back; 0 or absent = it does not.
 	RateLimitedUntil time.Time
+	// PausedUntil: Unix ms until which the group is paused; 0 or absent = it is not.
+	PausedUntil time.Time
 }
 
 func (r *GroupInfo) encode(e *encoder) {
@@ -10773,6 +10863,10 @@ func (r *GroupInfo) encode(e *encoder) {
 		e.field(&m, 440)
 		e.time(r.RateLimitedUntil)
 	}
+	if !r.PausedUntil.IsZero() {
+		e.field(&m, 136)
+		e.time(r.PausedUntil)
+	}
 	e.endRecord(m)
 }
 
@@ -10793,6 +10887,8 @@ func (r *GroupInfo) decode(d *decoder) {
 			r.OldestReady = d.duration()
 		case 440:
 			r.RateLimitedUntil = d.time()
+		case 136:
+			r.PausedUntil = d.time()
 		default:
 			d.skip()
 		}
@@ -11592,6 +11688,32 @@ func (r *TopicDecideReply) decode(d *decoder) {
 	}
 }
 
+// UnservedKind is the protocol's record unserved_kind.
+type UnservedKind struct {
+	// Tag: the tag of these jobs.
+	Tag string
+}
+
+func (r *UnservedKind) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Tag != "" {
+		e.field(&m, 5)
+		e.text(r.Tag)
+	}
+	e.endRecord(m)
+}
+
+func (r *UnservedKind) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 5:
+			r.Tag = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // ExplainReply is the protocol's record explain_reply.
 type ExplainReply struct {
 	// Reason: a stable word for programs, such as scheduled or no_consumer.
@@ -11628,6 +11750,9 @@ type ExplainReply struct {
 	Cursor []byte
 	// Searched: number of messages that this request has visited in that search.
 	Searched uint64
+	// Unserved: without id and key: up to 8 kinds of ready jobs that no consumer's filter matches, if there are
+	// consumers.
+	Unserved []UnservedKind
 }
 
 func (r *ExplainReply) encode(e *encoder) {
@@ -11696,6 +11821,10 @@ func (r *ExplainReply) encode(e *encoder) {
 		e.field(&m, 703)
 		e.uint(r.Searched)
 	}
+	if len(r.Unserved) > 0 {
+		e.field(&m, 844)
+		encodeList(e, r.Unserved)
+	}
 	e.endRecord(m)
 }
 
@@ -11734,6 +11863,8 @@ func (r *ExplainReply) decode(d *decoder) {
 			r.Cursor = d.bytes()
 		case 703:
 			r.Searched = d.uint()
+		case 844:
+			r.Unserved = decodeList[UnservedKind](d)
 		default:
 			d.skip()
 		}
@@ -12339,6 +12470,8 @@ type Job struct {
 	Progress string
 	// Result: what the ack of a job that is done has carried; absent if there is none.
 	Result []byte
+	// Checkpoint: its last checkpoint, until it leaves the queue.
+	Checkpoint []byte
 }
 
 func (r *Job) encode(e *encoder) {
@@ -12411,6 +12544,10 @@ func (r *Job) encode(e *encoder) {
 		e.field(&m, 343)
 		e.bytes(r.Result)
 	}
+	if r.Checkpoint != nil {
+		e.field(&m, 840)
+		e.bytes(r.Checkpoint)
+	}
 	e.endRecord(m)
 }
 
@@ -12451,6 +12588,8 @@ func (r *Job) decode(d *decoder) {
 			r.Progress = d.text()
 		case 343:
 			r.Result = d.bytes()
+		case 840:
+			r.Checkpoint = d.bytes()
 		default:
 			d.skip()
 		}
@@ -12793,6 +12932,90 @@ func (r *BundleListReply) decode(d *decoder) {
 			r.Bundles = decodeList[BundleInfo](d)
 		case 84:
 			r.More = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// KindInfo is the protocol's record kind_info.
+type KindInfo struct {
+	// Tag: the tag of these jobs.
+	Tag string
+	// Succeeded: acks that reported a success or no outcome.
+	Succeeded uint64
+	// Failed: attempts that failed, were rejected or parked, or whose expired lease counted a failure.
+	Failed uint64
+	// Runs: attempts that an ack or a failure has ended, without expired leases.
+	Runs uint64
+	// RunMs: the sum of their run times, in ms from the delivery to its end.
+	RunMs uint64
+}
+
+func (r *KindInfo) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Tag != "" {
+		e.field(&m, 5)
+		e.text(r.Tag)
+	}
+	if r.Succeeded != 0 {
+		e.field(&m, 366)
+		e.uint(r.Succeeded)
+	}
+	if r.Failed != 0 {
+		e.field(&m, 82)
+		e.uint(r.Failed)
+	}
+	if r.Runs != 0 {
+		e.field(&m, 301)
+		e.uint(r.Runs)
+	}
+	if r.RunMs != 0 {
+		e.field(&m, 302)
+		e.uint(r.RunMs)
+	}
+	e.endRecord(m)
+}
+
+func (r *KindInfo) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 5:
+			r.Tag = d.text()
+		case 366:
+			r.Succeeded = d.uint()
+		case 82:
+			r.Failed = d.uint()
+		case 301:
+			r.Runs = d.uint()
+		case 302:
+			r.RunMs = d.uint()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// QueueKindsReply is the protocol's record queue_kinds_reply.
+type QueueKindsReply struct {
+	// Kinds: in the order of their tags.
+	Kinds []KindInfo
+}
+
+func (r *QueueKindsReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Kinds) > 0 {
+		e.field(&m, 843)
+		encodeList(e, r.Kinds)
+	}
+	e.endRecord(m)
+}
+
+func (r *QueueKindsReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 843:
+			r.Kinds = decodeList[KindInfo](d)
 		default:
 			d.skip()
 		}

@@ -229,6 +229,10 @@ func Records(op Op) (Request, Record) {
 		return &BundleListRequest{}, &BundleListReply{}
 	case OpBundleRelease:
 		return &BundleReleaseRequest{}, &Empty{}
+	case OpQueueResumeGroup:
+		return &QueueResumeGroupRequest{}, &Empty{}
+	case OpQueueKinds:
+		return &QueueKindsRequest{}, &QueueKindsReply{}
 	case OpReceiveWithdraw:
 		return &ReceiveWithdrawRequest{}, &Empty{}
 	}
@@ -1919,6 +1923,36 @@ func (r *BundleReleaseRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *BundleReleaseRequest) ReadOnly() bool {
 	return false
+}
+
+// Op returns OpQueueResumeGroup.
+func (r *QueueResumeGroupRequest) Op() Op {
+	return OpQueueResumeGroup
+}
+
+// Repeatable implements [Request].
+func (r *QueueResumeGroupRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *QueueResumeGroupRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpQueueKinds.
+func (r *QueueKindsRequest) Op() Op {
+	return OpQueueKinds
+}
+
+// Repeatable implements [Request].
+func (r *QueueKindsRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *QueueKindsRequest) ReadOnly() bool {
+	return true
 }
 
 // Op returns OpReceiveWithdraw.

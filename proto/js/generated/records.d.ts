@@ -432,6 +432,15 @@ export interface SettleEntryInput {
   means?: number | bigint;
   /** the job's error; a longer string loses its middle. Only for ack, and ignored without `means` */
   lastError?: string;
+  /**
+   * a value that the job's later attempts get; an empty one removes it. Only for an extend by more than 0, and not
+   * with `any_delivery`
+   */
+  checkpoint?: Uint8Array;
+  /** the message's whole group waits for `delay`. Only for a release with `delay` */
+  pauseGroup?: boolean;
+  /** dead-letter the message if it now has this many failures. The queue's own limit applies too. Only for fail */
+  maxFailures?: number | bigint;
 }
 
 export interface SettleInput {
@@ -954,7 +963,7 @@ export interface ReceiveCancelInput {
 export interface QueueGroupsInput {
   /** name of the queue */
   queue: string;
-  /** only this group; the list is empty if it has no message that counts */
+  /** only this group; the list is empty if it is not paused and has no message that counts */
   group?: string;
   /** maximum number of results */
   limit?: number | bigint;
@@ -1629,6 +1638,18 @@ export interface BundleReleaseInput {
   bundle: string;
 }
 
+export interface QueueResumeGroupInput {
+  /** name of the queue */
+  queue: string;
+  /** name of the group */
+  group: string;
+}
+
+export interface QueueKindsInput {
+  /** name of the queue */
+  queue: string;
+}
+
 export interface ReceiveWithdrawInput {
   /** id of the request that waits */
   requestId: number | bigint;
@@ -1937,7 +1958,7 @@ export interface QueueInfo {
   rateLimitedUntil?: Date;
   /** ms spent at the limit of `rate` since the queue was created */
   rateLimitedMs: number;
-  /** groups that must wait for `group_rate` */
+  /** groups that must wait for `group_rate`, or are paused */
   rateLimitedGroups: number;
   /** its dead letters: parked messages, and those in its dead-letter queue that came from it */
   dead: number;
@@ -2190,6 +2211,8 @@ export interface Message {
   bundleQueue: string;
   /** number of its crashes in a row */
   crashes: number;
+  /** only in a message that was received: the last checkpoint that an attempt has saved */
+  checkpoint: Buffer;
 }
 
 export interface ReceiveReply {
@@ -2692,6 +2715,8 @@ export interface GroupInfo {
   oldestReady: number;
   /** Unix ms until which `group_rate` holds the group back; 0 or absent = it does not */
   rateLimitedUntil?: Date;
+  /** Unix ms until which the group is paused; 0 or absent = it is not */
+  pausedUntil?: Date;
 }
 
 export interface QueueGroupsReply {
@@ -2871,6 +2896,11 @@ export interface TopicDecideReply {
   already: boolean;
 }
 
+export interface UnservedKind {
+  /** the tag of these jobs */
+  tag: string;
+}
+
 export interface ExplainReply {
   /** a stable word for programs, such as `scheduled` or `no_consumer` */
   reason: string;
@@ -2904,6 +2934,8 @@ export interface ExplainReply {
   cursor: Buffer;
   /** number of messages that this request has visited in that search */
   searched: number;
+  /** without `id` and `key`: up to 8 kinds of ready jobs that no consumer's filter matches, if there are consumers */
+  unserved: UnservedKind[];
 }
 
 export interface ErrorCount {
@@ -3075,6 +3107,8 @@ export interface Job {
   progress: string;
   /** what the ack of a job that is done has carried; absent if there is none */
   result: Buffer;
+  /** its last checkpoint, until it leaves the queue */
+  checkpoint: Buffer;
 }
 
 export interface JobReply {
@@ -3154,6 +3188,24 @@ export interface BundleListReply {
   bundles: BundleInfo[];
   /** there are further bundles */
   more: boolean;
+}
+
+export interface KindInfo {
+  /** the tag of these jobs */
+  tag: string;
+  /** acks that reported a success or no outcome */
+  succeeded: number;
+  /** attempts that failed, were rejected or parked, or whose expired lease counted a failure */
+  failed: number;
+  /** attempts that an ack or a failure has ended, without expired leases */
+  runs: number;
+  /** the sum of their run times, in ms from the delivery to its end */
+  runMs: number;
+}
+
+export interface QueueKindsReply {
+  /** in the order of their tags */
+  kinds: KindInfo[];
 }
 
 export interface Ops {
@@ -3702,6 +3754,16 @@ export interface Ops {
    * Fails with BundleEnded if it was cancelled or abandoned.
    */
   bundleRelease(request: BundleReleaseInput): Promise<unknown>;
+  /**
+   * End the pause of a group, which a release with `pause_group` has begun. A group that is not paused is not an
+   * error.
+   */
+  queueResumeGroup(request: QueueResumeGroupInput): Promise<unknown>;
+  /**
+   * Get the counts for each kind of a queue's jobs. The kind of a job is its tag. A node keeps these counts in
+   * memory, so they begin at 0 when it starts, and differ after a change of leader.
+   */
+  queueKinds(request: QueueKindsInput): Promise<QueueKindsReply>;
   /**
    * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait`
    * were over, so it may still return messages that were being leased. Nothing is logged, and an unknown request

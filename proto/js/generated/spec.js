@@ -261,6 +261,9 @@ const settleEntryRecord = {
   progress: { number: 344, type: "text" },
   means: { number: 900, type: "uint" },
   lastError: { number: 98, type: "text" },
+  checkpoint: { number: 840, type: "bytes" },
+  pauseGroup: { number: 841, type: "bool" },
+  maxFailures: { number: 842, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1087,6 +1090,17 @@ const bundleReleaseRecord = {
 };
 
 /** @type {Table} */
+const queueResumeGroupRecord = {
+  queue: { number: 1, type: "text" },
+  group: { number: 7, type: "text" },
+};
+
+/** @type {Table} */
+const queueKindsRecord = {
+  queue: { number: 1, type: "text" },
+};
+
+/** @type {Table} */
 const receiveWithdrawRecord = {
   requestId: { number: 600, type: "uint" },
 };
@@ -1656,6 +1670,7 @@ const messageRecord = {
   bundle: { number: 356, type: "text" },
   bundleQueue: { number: 357, type: "text" },
   crashes: { number: 740, type: "uint" },
+  checkpoint: { number: 840, type: "bytes" },
   [BLANK]: () => ({
     queue: "",
     body: Buffer.alloc(0),
@@ -1690,6 +1705,7 @@ const messageRecord = {
     bundle: "",
     bundleQueue: "",
     crashes: 0,
+    checkpoint: Buffer.alloc(0),
   }),
 };
 
@@ -2242,6 +2258,7 @@ const groupInfoRecord = {
   parked: { number: 74, type: "uint" },
   oldestReady: { number: 77, type: "duration" },
   rateLimitedUntil: { number: 440, type: "time" },
+  pausedUntil: { number: 136, type: "time" },
   [BLANK]: () => ({
     group: "",
     ready: 0,
@@ -2250,6 +2267,7 @@ const groupInfoRecord = {
     parked: 0,
     oldestReady: 0,
     rateLimitedUntil: undefined,
+    pausedUntil: undefined,
   }),
 };
 
@@ -2476,6 +2494,14 @@ const topicDecideReplyRecord = {
 };
 
 /** @type {Table} */
+const unservedKindRecord = {
+  tag: { number: 5, type: "text" },
+  [BLANK]: () => ({
+    tag: "",
+  }),
+};
+
+/** @type {Table} */
 const explainReplyRecord = {
   reason: { number: 25, type: "text" },
   explanation: { number: 490, type: "text" },
@@ -2493,6 +2519,7 @@ const explainReplyRecord = {
   jobState: { number: 904, type: "uint" },
   cursor: { number: 30, type: "bytes" },
   searched: { number: 703, type: "uint" },
+  unserved: { number: 844, type: "maps", record: unservedKindRecord },
   [BLANK]: () => ({
     reason: "",
     explanation: "",
@@ -2510,6 +2537,7 @@ const explainReplyRecord = {
     jobState: 0,
     cursor: Buffer.alloc(0),
     searched: 0,
+    unserved: [],
   }),
 };
 
@@ -2688,6 +2716,7 @@ const jobRecord = {
   attempts: { number: 347, type: "maps", record: jobAttemptRecord },
   progress: { number: 344, type: "text" },
   result: { number: 343, type: "bytes" },
+  checkpoint: { number: 840, type: "bytes" },
   [BLANK]: () => ({
     id: "",
     state: 0,
@@ -2706,6 +2735,7 @@ const jobRecord = {
     attempts: [],
     progress: "",
     result: Buffer.alloc(0),
+    checkpoint: Buffer.alloc(0),
   }),
 };
 
@@ -2800,6 +2830,30 @@ const bundleListReplyRecord = {
   [BLANK]: () => ({
     bundles: [],
     more: false,
+  }),
+};
+
+/** @type {Table} */
+const kindInfoRecord = {
+  tag: { number: 5, type: "text" },
+  succeeded: { number: 366, type: "uint" },
+  failed: { number: 82, type: "uint" },
+  runs: { number: 301, type: "uint" },
+  runMs: { number: 302, type: "uint" },
+  [BLANK]: () => ({
+    tag: "",
+    succeeded: 0,
+    failed: 0,
+    runs: 0,
+    runMs: 0,
+  }),
+};
+
+/** @type {Table} */
+const queueKindsReplyRecord = {
+  kinds: { number: 843, type: "maps", record: kindInfoRecord },
+  [BLANK]: () => ({
+    kinds: [],
   }),
 };
 
@@ -3588,6 +3642,20 @@ const Op = {
     reply: noFields,
     mayRepeat: () => true,
   },
+  QUEUE_RESUME_GROUP: {
+    number: 120,
+    readOnly: false,
+    request: queueResumeGroupRecord,
+    reply: noFields,
+    mayRepeat: () => true,
+  },
+  QUEUE_KINDS: {
+    number: 121,
+    readOnly: true,
+    request: queueKindsRecord,
+    reply: queueKindsReplyRecord,
+    mayRepeat: () => true,
+  },
   RECEIVE_WITHDRAW: {
     number: 127,
     readOnly: false,
@@ -3703,6 +3771,8 @@ const publicOperations = {
   bundleShow: Op.BUNDLE_SHOW,
   bundleList: Op.BUNDLE_LIST,
   bundleRelease: Op.BUNDLE_RELEASE,
+  queueResumeGroup: Op.QUEUE_RESUME_GROUP,
+  queueKinds: Op.QUEUE_KINDS,
   receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
 
@@ -3928,6 +3998,8 @@ module.exports = {
   bundleShowRecord,
   bundleListRecord,
   bundleReleaseRecord,
+  queueResumeGroupRecord,
+  queueKindsRecord,
   receiveWithdrawRecord,
   helloReplyRecord,
   memberRecord,
@@ -3996,6 +4068,7 @@ module.exports = {
   pushListReplyRecord,
   topicPrepareReplyRecord,
   topicDecideReplyRecord,
+  unservedKindRecord,
   explainReplyRecord,
   errorCountRecord,
   failedListReplyRecord,
@@ -4015,6 +4088,8 @@ module.exports = {
   bundlePartRecord,
   bundleReplyRecord,
   bundleListReplyRecord,
+  kindInfoRecord,
+  queueKindsReplyRecord,
   Op,
   publicOperations,
   Limit,

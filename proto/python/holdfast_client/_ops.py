@@ -2589,6 +2589,34 @@ def bundle_release(
     yield Request(Op.BUNDLE_RELEASE, fields)
 
 
+def queue_resume_group(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    group: str,
+) -> Plan[None]:
+    """End the pause of a group, which a release with `pause_group` has begun. A group that is not paused is not an
+    error."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[7] = group
+    yield Request(Op.QUEUE_RESUME_GROUP, fields)
+
+
+def queue_kinds(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+) -> Plan[records.QueueKindsReply]:
+    """Get the counts for each kind of a queue's jobs. The kind of a job is its tag. A node keeps these counts in
+    memory, so they begin at 0 when it starts, and differ after a change of leader."""
+    fields: Fields = {}
+    fields[1] = queue
+    return records.QueueKindsReply.decode((yield Request(Op.QUEUE_KINDS, fields)).fields)
+
+
 def receive_withdraw(
     _: Caller,
     /,
@@ -2710,6 +2738,8 @@ class Ops(SyncCaller):
     bundle_show = blocking(bundle_show)
     bundle_list = blocking(bundle_list)
     bundle_release = blocking(bundle_release)
+    queue_resume_group = blocking(queue_resume_group)
+    queue_kinds = blocking(queue_kinds)
     receive_withdraw = blocking(receive_withdraw)
 
 
@@ -2820,4 +2850,6 @@ class AsyncOps(AsyncCaller):
     bundle_show = awaitable(bundle_show)
     bundle_list = awaitable(bundle_list)
     bundle_release = awaitable(bundle_release)
+    queue_resume_group = awaitable(queue_resume_group)
+    queue_kinds = awaitable(queue_kinds)
     receive_withdraw = awaitable(receive_withdraw)

@@ -545,6 +545,13 @@ class SettleEntry:
     """the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack"""
     last_error: str | None = None
     """the job's error; a longer string loses its middle. Only for ack, and ignored without `means`"""
+    checkpoint: bytes | None = None
+    """a value that the job's later attempts get; an empty one removes it. Only for an extend by more than 0, and not
+    with `any_delivery`"""
+    pause_group: bool | None = None
+    """the message's whole group waits for `delay`. Only for a release with `delay`"""
+    max_failures: int | None = None
+    """dead-letter the message if it now has this many failures. The queue's own limit applies too. Only for fail"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -557,6 +564,9 @@ class SettleEntry:
             progress=fields.get(344),
             means=AckMeaning(fields[900]) if 900 in fields else None,
             last_error=fields.get(98),
+            checkpoint=fields.get(840),
+            pause_group=fields.get(841),
+            max_failures=fields.get(842),
         )
 
     def encode(self) -> Fields:
@@ -576,6 +586,12 @@ class SettleEntry:
             fields[900] = self.means
         if self.last_error is not None:
             fields[98] = self.last_error
+        if self.checkpoint is not None:
+            fields[840] = self.checkpoint
+        if self.pause_group is not None:
+            fields[841] = self.pause_group
+        if self.max_failures is not None:
+            fields[842] = self.max_failures
         return fields
 
 
@@ -1163,7 +1179,7 @@ class QueueInfo:
     rate_limited_ms: int
     """ms spent at the limit of `rate` since the queue was created"""
     rate_limited_groups: int
-    """groups that must wait for `group_rate`"""
+    """groups that must wait for `group_rate`, or are paused"""
     dead: int
     """its dead letters: parked messages, and those in its dead-letter queue that came from it"""
     dead_held: int
@@ -1579,6 +1595,8 @@ class Message:
     """the queue of that bundle"""
     crashes: int
     """number of its crashes in a row"""
+    checkpoint: bytes
+    """only in a message that was received: the last checkpoint that an attempt has saved"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1616,6 +1634,7 @@ class Message:
             bundle=fields.get(356, ""),
             bundle_queue=fields.get(357, ""),
             crashes=fields.get(740, 0),
+            checkpoint=fields.get(840, b""),
         )
 
 
@@ -2447,6 +2466,8 @@ class GroupInfo:
     """age in ms of the oldest ready message; 0 = there is none"""
     rate_limited_until: datetime | None
     """Unix ms until which `group_rate` holds the group back; 0 or absent = it does not"""
+    paused_until: datetime | None
+    """Unix ms until which the group is paused; 0 or absent = it is not"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2458,6 +2479,7 @@ class GroupInfo:
             parked=fields.get(74, 0),
             oldest_ready=to_timedelta(fields.get(77, 0)),
             rate_limited_until=to_datetime(fields[440]) if fields.get(440) else None,
+            paused_until=to_datetime(fields[136]) if fields.get(136) else None,
         )
 
 
@@ -2796,6 +2818,18 @@ class TopicDecideReply:
 
 
 @dataclass(slots=True, kw_only=True)
+class UnservedKind:
+    tag: str
+    """the tag of these jobs"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            tag=fields.get(5, ""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
 class ExplainReply:
     reason: str
     """a stable word for programs, such as `scheduled` or `no_consumer`"""
@@ -2829,6 +2863,8 @@ class ExplainReply:
     """with the reason `unknown`: the search is not complete; pass it to continue"""
     searched: int
     """number of messages that this request has visited in that search"""
+    unserved: list[UnservedKind]
+    """without `id` and `key`: up to 8 kinds of ready jobs that no consumer's filter matches, if there are consumers"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2849,6 +2885,7 @@ class ExplainReply:
             job_state=JobState(fields.get(904, 0)),
             cursor=fields.get(30, b""),
             searched=fields.get(703, 0),
+            unserved=[UnservedKind.decode(item) for item in fields.get(844, [])],
         )
 
 
@@ -3126,6 +3163,8 @@ class Job:
     """what its last attempt has reported, until the job leaves the queue"""
     result: bytes
     """what the ack of a job that is done has carried; absent if there is none"""
+    checkpoint: bytes
+    """its last checkpoint, until it leaves the queue"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -3147,6 +3186,7 @@ class Job:
             attempts=[JobAttempt.decode(item) for item in fields.get(347, [])],
             progress=fields.get(344, ""),
             result=fields.get(343, b""),
+            checkpoint=fields.get(840, b""),
         )
 
 
@@ -3289,4 +3329,40 @@ class BundleListReply:
         return cls(
             bundles=[BundleInfo.decode(item) for item in fields.get(363, [])],
             more=fields.get(84, False),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class KindInfo:
+    tag: str
+    """the tag of these jobs"""
+    succeeded: int
+    """acks that reported a success or no outcome"""
+    failed: int
+    """attempts that failed, were rejected or parked, or whose expired lease counted a failure"""
+    runs: int
+    """attempts that an ack or a failure has ended, without expired leases"""
+    run_ms: int
+    """the sum of their run times, in ms from the delivery to its end"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            tag=fields.get(5, ""),
+            succeeded=fields.get(366, 0),
+            failed=fields.get(82, 0),
+            runs=fields.get(301, 0),
+            run_ms=fields.get(302, 0),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class QueueKindsReply:
+    kinds: list[KindInfo]
+    """in the order of their tags"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            kinds=[KindInfo.decode(item) for item in fields.get(843, [])],
         )

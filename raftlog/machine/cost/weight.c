@@ -9,6 +9,7 @@
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/rules/filter.h"
 
 /* This many records can be searched in the time that the work on one message may take. */
 #define SEARCHED_PER_RECORD 128U
@@ -109,7 +110,7 @@ uint32_t machine_search_records(struct machine *m, uint32_t queue, uint32_t max,
     const bool compares =
         check != NULL && (check->checker.data != NULL || check->user.data != NULL);
     const struct queue *q = queue_find_number(&m->queues, queue);
-    uint32_t records = filter.len / FILTER_BYTES_PER_RECORD + body_records(q, max);
+    uint32_t records = filter_cost_bytes(filter) / FILTER_BYTES_PER_RECORD + body_records(q, max);
 
     if (compares && q != NULL) {
         records += at_most(q->ready, CHECKS_SKIPPED) / COMPARED_PER_RECORD;

@@ -13,6 +13,7 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/lease/failed_filter.h"
 #include "raftlog/machine/bundle/part.h"
+#include "raftlog/rules/filter.h"
 
 #define KIB UINT64_C(1024)
 /* The size of the largest message, including its fields. */
@@ -37,9 +38,10 @@ static const struct cost one_deletion = {.reads = 2, .writes = 1};
  * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. Its queue
  * keeps a history, which notes its attempts, and then records it under each key. It is a part of
  * a bundle, which counts it anew. Its group has no order, and wakes candidates when it opens.
- * The next message of that group becomes a member (candidate.h). It enters or leaves the index of returned.h. */
+ * The next message of that group becomes a member (candidate.h). It enters or leaves the index of returned.h.
+ * Its notes have the largest checkpoint, which moves with it. */
 static const struct cost message_change = {
-    .reads = 186, .writes = 118, .written_bytes = 24 * KIB, .memory_bytes = 512};
+    .reads = 192, .writes = 119, .written_bytes = 32 * KIB, .memory_bytes = 512};
 
 /* Enter a new message or copy into its indexes, without its body. */
 static const struct cost message_entry = {
@@ -76,7 +78,7 @@ static const struct cost subscription_load = {
 /* What a transaction adds to the change of a message: notes of the old records, which include the
  * history and a short body, and writing them back after a refusal. */
 static const struct cost message_undo = {
-    .reads = 170, .writes = 106, .written_bytes = 37 * KIB, .memory_bytes = 42 * KIB};
+    .reads = 172, .writes = 107, .written_bytes = 45 * KIB, .memory_bytes = 50 * KIB};
 
 static struct cost times(const struct cost *each, uint64_t count)
 {
@@ -184,7 +186,8 @@ static struct cost reconfiguration(uint64_t groups)
 /* Messages are leased and returned in a response, with their histories. */
 static struct cost deliveries(uint64_t count)
 {
-    static const struct cost each = {.reads = 16, .memory_bytes = 32 * KIB};
+    static const struct cost each = {.reads = 17,
+                                     .memory_bytes = 32 * KIB + LIMIT_CHECKPOINT};
     const uint64_t bytes = LARGEST_MESSAGE_BYTES + count * FIELD_BYTES;
     struct cost cost = times(&message_change, count);
 
@@ -199,7 +202,7 @@ static struct cost deliveries(uint64_t count)
  * The allowance pays for all but the first few that it must move. */
 static struct cost line_search(struct slice filter, uint64_t messages)
 {
-    const uint64_t lines = 3 * (uint64_t)(filter.len / 3 + 1);
+    const uint64_t lines = 3 * (uint64_t)(filter_cost_bytes(filter) / 3 + 1);
 
     return (struct cost){.reads = 2 * (lines + 3 * messages + 3) * (LIMIT_PRIORITY + 1),
                          .writes = 9,
@@ -321,6 +324,13 @@ static struct cost worst_queue_purge_group(const struct op_queue_purge_group *op
     (void)op;
     cost_add(&cost, &one_read, 64);
     return cost;
+}
+
+/* The group opens, and its record of the pause is replaced with its timer. */
+static struct cost worst_queue_resume_group(const struct op_queue_resume_group *op)
+{
+    (void)op;
+    return group_review;
 }
 
 /* The pattern begins with a wildcard, so a new limit counts every queue, and a new budget every

@@ -13,6 +13,7 @@
 #include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/pause.h"
@@ -226,7 +227,10 @@ static bool explain_closed_group(struct explaining *x, const struct group *g)
         return false;
     }
     out->reason = EXPLAIN_BEHIND_GROUP;
-    if (group_is_blocked(x->q, g)) {
+    out->until_ms = group_rate_paused_until(x->m, x->q, out->group);
+    if (out->until_ms != 0) {
+        out->reason = EXPLAIN_GROUP_PAUSED;
+    } else if (group_is_blocked(x->q, g)) {
         describe_other(x, MESSAGE_PARKED,
                        first_of_group(x, MESSAGE_PARKED, g->set_aside > 0));
     } else if (g->waiting > 0 && group_keeps_order(x->q)) {
@@ -595,6 +599,45 @@ static void explain_queue(struct explaining *x)
     (void)explain_live(x, (struct message_id){0, id}); /* else the reason is unknown */
 }
 
+/* Returns whether there is room for another. */
+static bool note_ready_tag(struct explaining *x, struct slice tag)
+{
+    struct explanation *out = x->out;
+    uint32_t i = 0;
+
+    while (i < out->ready_tag_count && !slice_equal(out->ready_tags[i], tag)) {
+        i++;
+    }
+    if (i == out->ready_tag_count && i < LIMIT_QUEUE_KINDS) {
+        out->ready_tags[out->ready_tag_count++] = keep(x, tag.data, tag.len);
+    }
+    return out->ready_tag_count < LIMIT_QUEUE_KINDS && !x->out_of_memory;
+}
+
+/* The indexes still have the tags of purged messages while the queue is swept. */
+static void find_ready_tags(struct explaining *x)
+{
+    const uint32_t numbers[] = {x->q->number, x->q->number | GROUPED_BIT};
+    uint8_t copy[LIMIT_TAG];
+    uint8_t prefix[4];
+    struct slice tag;
+
+    if (x->q->ready == 0 || (x->q->flags & QUEUE_SWEEPING) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        bytes_put_u32(prefix, numbers[i]);
+        tag = (struct slice){0};
+        while (tags_next(x->m, TREE_TAGGED, slice_of(prefix, sizeof prefix), copy, &tag) &&
+               note_ready_tag(x, tag)) {
+        }
+    }
+    tag = (struct slice){0};
+    while (candidate_is_in_use(x->q) && candidate_next_tag(x->m, x->q, copy, &tag) &&
+           note_ready_tag(x, tag)) {
+    }
+}
+
 int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_ms,
                     struct arena *arena, struct explanation *out,
                     struct op_error *error)
@@ -625,6 +668,7 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
         }
     } else {
         explain_queue(&x);
+        find_ready_tags(&x);
     }
     if (out->crashes == 0 &&
         (out->reason == EXPLAIN_READY || (!op->has_id && op->key.data == NULL))) {

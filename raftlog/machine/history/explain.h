@@ -21,6 +21,7 @@
     X(GROUP_INFLIGHT_LIMIT, group_inflight_limit)                                      \
     X(RATE_LIMIT, rate_limit)                                                          \
     X(GROUP_RATE_LIMIT, group_rate_limit)                                              \
+    X(GROUP_PAUSED, group_paused)                                                      \
     X(SINGLE_ACTIVE_CONSUMER, single_active_consumer)                                  \
     X(NO_CONSUMER, no_consumer)                                                        \
     X(FILTER_MISMATCH, filter_mismatch)                                                \
@@ -126,6 +127,9 @@ struct explanation {
     struct op_bundle_info bundle;
     struct op_bundle_part part;
     uint64_t bundles; /* The bundles of the queue that have not ended. */
+    /* For a whole queue: the distinct tags of the messages that a receive could take now. */
+    struct slice ready_tags[LIMIT_QUEUE_KINDS];
+    uint32_t ready_tag_count;
 };
 
 /* Slices of `out` live in the arena. HF_E_QUEUE_NOT_FOUND, HF_E_MEMORY_LOW: `error` is set. */

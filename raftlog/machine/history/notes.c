@@ -61,13 +61,13 @@ void notes_load(struct machine *m, const struct queue *q, uint64_t id,
 }
 
 static void store_notes(struct machine *m, struct queue *q, uint64_t id,
-                        const struct notes *notes)
+                        const struct notes *notes, bool is_optional)
 {
     uint8_t key[HISTORY_KEY_BYTES];
     uint8_t room[HISTORY_NOTES_BYTES];
     const struct slice value = history_notes_encode(&notes->content, room);
 
-    if (value.len > notes->stored_bytes && budget_is_overdrawn(m, q)) {
+    if (is_optional && value.len > notes->stored_bytes && budget_is_overdrawn(m, q)) {
         return;
     }
     store_put(m->store, TREE_HISTORY, history_key(key, q->number, HISTORY_NOTES, id),
@@ -100,7 +100,7 @@ void notes_add_attempt(struct machine *m, struct queue *q, uint64_t id,
     notes_load(m, q, id, slot, &notes);
     notes.content.attempts =
         history_attempts_add(notes.content.attempts, &attempt, room);
-    store_notes(m, q, id, &notes);
+    store_notes(m, q, id, &notes, true);
 }
 
 void notes_set_progress(struct machine *m, struct queue *q, uint64_t id,
@@ -111,7 +111,33 @@ void notes_set_progress(struct machine *m, struct queue *q, uint64_t id,
     notes_load(m, q, id, slot, &notes);
     notes.content.progress = progress;
     notes.content.progress_epoch = slot->epoch;
-    store_notes(m, q, id, &notes);
+    store_notes(m, q, id, &notes, true);
+}
+
+struct slice notes_checkpoint(struct machine *m, const struct queue *q, uint64_t id)
+{
+    struct history_notes notes = {0};
+    struct slice value;
+
+    if (get_stored(m, q, id, &value) && !history_notes_decode(value, &notes)) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return (struct slice){0};
+    }
+    return notes.checkpoint;
+}
+
+bool notes_set_checkpoint(struct machine *m, struct queue *q, uint64_t id,
+                          const struct slot *slot, struct slice checkpoint)
+{
+    struct notes notes;
+
+    if (slice_equal(notes_checkpoint(m, q, id), checkpoint)) {
+        return false;
+    }
+    notes_load(m, q, id, slot, &notes);
+    notes.content.checkpoint = checkpoint;
+    store_notes(m, q, id, &notes, false);
+    return true;
 }
 
 void notes_remove(struct machine *m, struct queue *q, uint64_t id)

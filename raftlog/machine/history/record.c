@@ -212,6 +212,9 @@ struct slice history_notes_encode(const struct history_notes *notes,
     bytes_put_u32(at + 1, notes->progress_epoch);
     end = put_text(at + NOTES_HEAD_BYTES, notes->progress);
     end = put_text(end, notes->attempts);
+    if (notes->checkpoint.len > 0) {
+        end = put_text(end, notes->checkpoint);
+    }
     return slice_of(at, (size_t)(end - at));
 }
 
@@ -223,9 +226,12 @@ bool history_notes_decode(struct slice value, struct history_notes *notes)
         return false;
     }
     notes->progress_epoch = bytes_get_u32(value.data + 1);
+    notes->checkpoint = (struct slice){0};
     rest = after(value, NOTES_HEAD_BYTES);
     return take_text(&rest, LIMIT_PROGRESS, &notes->progress) &&
-           take_attempts(&rest, &notes->attempts) && rest.len == 0;
+           take_attempts(&rest, &notes->attempts) &&
+           (rest.len == 0 || take_text(&rest, LIMIT_CHECKPOINT, &notes->checkpoint)) &&
+           rest.len == 0;
 }
 
 bool history_is_sound(struct slice key, struct slice value)

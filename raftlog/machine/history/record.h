@@ -20,6 +20,7 @@
  * Notes:
  *     0  u8 version = 1    1  u32 the epoch of the delivery that reported the progress
  *     5  two texts: the progress, and the attempts
+ *        From level 11 on, a third text follows if the job has a checkpoint.
  *
  * Attempts follow each other, oldest first:
  *     0  u8 enum attempt_outcome    1  i64 started    9  i64 ended
@@ -44,7 +45,8 @@ enum history_kind {
 #define HISTORY_ERROR_BYTES    512U
 #define HISTORY_ATTEMPT_BYTES  (17U + 2U + LIMIT_ACTOR + 2U + HISTORY_ERROR_BYTES)
 #define HISTORY_ATTEMPTS_BYTES ((size_t)LIMIT_JOB_ATTEMPTS * HISTORY_ATTEMPT_BYTES)
-#define HISTORY_NOTES_BYTES    (5U + 2U + LIMIT_PROGRESS + 2U + HISTORY_ATTEMPTS_BYTES)
+#define HISTORY_NOTES_BYTES \
+    (5U + 2U + LIMIT_PROGRESS + 2U + HISTORY_ATTEMPTS_BYTES + 2U + LIMIT_CHECKPOINT)
 
 /* The slices of these structs borrow from the value that they were decoded from. */
 
@@ -70,6 +72,7 @@ struct history_notes {
     uint32_t progress_epoch;
     struct slice progress;
     struct slice attempts;
+    struct slice checkpoint;
 };
 
 /* For every kind but HISTORY_BY_KEY. */

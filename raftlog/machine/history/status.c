@@ -129,6 +129,7 @@ static void show_live(struct reading *r, uint64_t id, const struct lookup *found
     if (notes.content.progress_epoch == slot->epoch) {
         out->progress = keep(r, notes.content.progress);
     }
+    out->checkpoint = keep(r, notes.content.checkpoint);
     if (out->state == JOB_DEAD) {
         out->reason = slice_text("parked");
         out->ended_at =

@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/candidate.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/cost/allowance.h"
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/sweep.h"
@@ -847,4 +848,12 @@ int candidate_verify(struct machine *m, struct store_view *view, char *why, size
                        c.queue);
     }
     return rc;
+}
+
+bool candidate_next_tag(struct machine *m, const struct queue *q, uint8_t copy[LIMIT_TAG],
+                        struct slice *tag)
+{
+    uint8_t key[CANDIDATE_KEY_MAX];
+
+    return tags_next(m, TREE_HEAD, kind_prefix(key, q->number, KIND_CANDIDATE), copy, tag);
 }

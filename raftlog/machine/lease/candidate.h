@@ -110,4 +110,8 @@ bool candidate_is_sound(struct slice key, struct slice value);
 int candidate_verify(struct machine *m, struct store_view *view, char *why,
                      size_t size);
 
+/* As tags_next, for the tags of the queue's candidates. */
+bool candidate_next_tag(struct machine *m, const struct queue *q, uint8_t copy[LIMIT_TAG],
+                        struct slice *tag);
+
 #endif

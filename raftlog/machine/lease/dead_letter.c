@@ -7,6 +7,7 @@
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/ending.h"
+#include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/schedule/due.h"
@@ -322,8 +323,23 @@ static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms
     slot->arrival = m->next_id++;
 }
 
+/* Its notes in q end with the move, so call this first. */
+static void pass_checkpoint(struct machine *m, const struct queue *q, struct queue *to,
+                            uint64_t id, const struct slot *slot)
+{
+    const struct slice stored = notes_checkpoint(m, q, id);
+    uint8_t copy[LIMIT_CHECKPOINT];
+
+    if (stored.len > 0) {
+        BLAME(m, to->number);
+
+        memcpy(copy, stored.data, stored.len);
+        (void)notes_set_checkpoint(m, to, id, slot, slice_of(copy, stored.len));
+    }
+}
+
 /* Out of the counts and indexes of q. `reason` is DEAD_NOT unless it becomes a dead letter. */
-static void leave(struct machine *m, struct queue *q, const struct queue *to, uint64_t id,
+static void leave(struct machine *m, struct queue *q, struct queue *to, uint64_t id,
                   struct slot *slot, enum dead_reason reason)
 {
     BLAME(m, q->number);
@@ -332,6 +348,7 @@ static void leave(struct machine *m, struct queue *q, const struct queue *to, ui
                                   .to = to};
     struct slice value;
 
+    pass_checkpoint(m, q, to, id, slot);
     slot->part = (uint8_t)ending_note(m, q, id, slot, &ending);
     store_expect(m->store, q->bytes >= slot->bytes);
     if (slot->expires_ms != 0 &&

@@ -29,7 +29,7 @@
  * A group is open, and has a head, when it has a READY message and nothing holds it
  * back: no message of it blocks it (standing.h); fewer leases are out than
  * max_inflight_per_group; with on_group_dead=block none of it is parked; it does not wait
- * for its rate limit (group_rate.h), or for the rest of a run to return.
+ * for its rate limit or a pause (group_rate.h), or for the rest of a run to return.
  *
  * A group is `independent` from a receive with that field until another kind of receive
  * finds it without leases. Then the end of one lease leaves the others alone. So the group

@@ -31,13 +31,15 @@ static void add_figures(const struct listing *l, const struct group *g,
                         struct op_group_info *info)
 {
     const int64_t until_ms = group_rate_waits_until(l->m, l->q, group_name(g));
+    const int64_t paused_ms = group_rate_paused_until(l->m, l->q, group_name(g));
     struct slot first;
 
     info->ready += g->ready;
     info->leased += g->leased;
     info->retrying += g->waiting;
     info->parked += g->parked;
-    info->rate_limited_until = MAX(info->rate_limited_until, until_ms);
+    info->rate_limited_until = MAX(info->rate_limited_until, paused_ms == 0 ? until_ms : 0);
+    info->paused_until = MAX(info->paused_until, paused_ms);
     if (group_select_first_ready(l->m, l->q, g, &first)) {
         info->oldest_ready_ms =
             MAX(info->oldest_ready_ms, l->now_ms - first.position_ms);
@@ -53,7 +55,8 @@ static void list_one(const struct listing *l, struct slice name)
         add_figures(l, &selection.groups[i], l->out->groups);
     }
     l->out->groups->group = keep(l, name);
-    l->out->count = selection.count > 0;
+    l->out->groups->paused_until = group_rate_paused_until(l->m, l->q, name);
+    l->out->count = selection.count > 0 || l->out->groups->paused_until != 0;
 }
 
 /* ---- the largest ---- */

@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/apply.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/frozen/owner.h"
@@ -21,6 +22,7 @@ struct record {
     struct bucket bucket;
     uint32_t generation;
     int64_t due_ms; /* 0 = there is no record */
+    int64_t paused_until_ms; /* 0 = not paused. A FIRE ends the pause, as it does any wait. */
     bool waits;
     bool is_charged;
 };
@@ -60,6 +62,11 @@ static struct slice timer_name(struct slice key)
                     key.len - GROUP_RATE_TIMER_BYTES);
 }
 
+static bool has_length_of_bucket(struct slice value)
+{
+    return value.len == GROUP_RATE_RECORD_BYTES || value.len == GROUP_RATE_RECORD_BYTES_MAX;
+}
+
 bool group_rate_is_sound(struct slice key, struct slice value)
 {
     if (key.data[4] == KIND_TIMER) {
@@ -67,16 +74,22 @@ bool group_rate_is_sound(struct slice key, struct slice value)
                bytes_get_i64(key.data + 9) > 0 && value.len == 1;
     }
     return key.data[4] == KIND_BUCKET && key.len <= 5 + LIMIT_GROUP &&
-           value.len == GROUP_RATE_RECORD_BYTES && bytes_get_i64(value.data) > 0 &&
+           has_length_of_bucket(value) &&
+           bytes_get_i64(value.data) >= (value.len == GROUP_RATE_RECORD_BYTES ? 1 : 0) &&
            bytes_get_i64(value.data) < INT64_MAX / 2 &&
            bytes_get_i64(value.data + 20) > 0;
 }
 
-static struct record decode(const uint8_t *at)
+static struct record decode(struct slice value)
 {
+    const uint8_t *at = value.data;
+
     return (struct record){.bucket = {bytes_get_i64(at), bytes_get_i64(at + 8)},
                            .generation = bytes_get_u32(at + 16),
                            .due_ms = bytes_get_i64(at + 20),
+                           .paused_until_ms = value.len == GROUP_RATE_RECORD_BYTES_MAX
+                                                  ? bytes_get_i64(at + 29)
+                                                  : 0,
                            .waits = (at[28] & BIT_WAITS) != 0,
                            .is_charged = (at[28] & BIT_CHARGED) != 0};
 }
@@ -91,8 +104,8 @@ uint32_t group_rate_charge_of_record(struct slice key, struct slice value)
 {
     struct record r = {.due_ms = 0};
 
-    if (key.data[4] == KIND_BUCKET && value.len == GROUP_RATE_RECORD_BYTES) {
-        r = decode(value.data);
+    if (key.data[4] == KIND_BUCKET && has_length_of_bucket(value)) {
+        r = decode(value);
     }
     return charge_of_bucket(&r, key.len - 5);
 }
@@ -105,8 +118,8 @@ static struct record load(struct machine *m, const struct queue *q, struct slice
     if (q->rate.group_due_ms != 0 &&
         store_get(m->store, TREE_GROUP_RATE, bucket_key(key, q->number, name),
                   &value)) {
-        if (value.len == GROUP_RATE_RECORD_BYTES) {
-            return decode(value.data);
+        if (has_length_of_bucket(value)) {
+            return decode(value);
         }
         store_fail(m->store, HF_E_CORRUPT);
     }
@@ -161,9 +174,9 @@ static void expect_first_timer(struct machine *m, struct queue *q)
     queue_touch(&m->queues, q);
 }
 
-/* The record that a bucket needs now; none if it is full. */
+/* The record that a bucket needs now; none if it is full and its group is not paused. */
 static struct record record_for(const struct machine *m, const struct queue *q,
-                                struct bucket bucket)
+                                struct bucket bucket, int64_t paused_until_ms)
 {
     struct bucket_rule rule = rule_of(&q->config);
     struct record r = {.bucket = bucket,
@@ -175,6 +188,12 @@ static struct record record_for(const struct machine *m, const struct queue *q,
         r.waits = bucket_room(bucket, rule, m->now_ms) == 0;
         r.due_ms = r.waits ? bucket_allows_ms(bucket, rule, 1)
                            : (full_ms / REMOVE_EVERY_MS + 1) * REMOVE_EVERY_MS;
+    } else {
+        r.bucket = (struct bucket){0};
+    }
+    if (paused_until_ms > m->now_ms && (q->flags & QUEUE_DELETED) == 0) {
+        r.waits = true;
+        r.due_ms = r.paused_until_ms = paused_until_ms;
     }
     return r;
 }
@@ -183,8 +202,8 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
                     const struct record *was, const struct record *r)
 {
     static const uint8_t nothing[1];
-    uint8_t at[GROUP_RATE_RECORD_BYTES] = {[28] = (r->waits ? BIT_WAITS : 0) |
-                                                  (r->is_charged ? BIT_CHARGED : 0)};
+    uint8_t at[GROUP_RATE_RECORD_BYTES_MAX] = {[28] = (r->waits ? BIT_WAITS : 0) |
+                                                      (r->is_charged ? BIT_CHARGED : 0)};
     uint8_t key[KEY_BYTES_MAX];
 
     if (r->due_ms == 0) {
@@ -194,8 +213,9 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
         bytes_put_i64(at + 8, r->bucket.credit_ns);
         bytes_put_u32(at + 16, r->generation);
         bytes_put_i64(at + 20, r->due_ms);
+        bytes_put_i64(at + 29, r->paused_until_ms);
         store_put(m->store, TREE_GROUP_RATE, bucket_key(key, q->number, name),
-                  slice_of(at, sizeof at));
+                  slice_of(at, r->paused_until_ms != 0 ? sizeof at : GROUP_RATE_RECORD_BYTES));
     }
     q->rate.groups_waiting = q->rate.groups_waiting - was->waits + r->waits;
     q->record_bytes += charge_of_bucket(r, name.len);
@@ -229,7 +249,9 @@ static void renew(struct machine *m, struct queue *q, struct slice name,
 
 uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice name)
 {
-    return bucket_room(load(m, q, name).bucket, rule_of(&q->config), m->now_ms);
+    const struct record r = load(m, q, name);
+
+    return r.paused_until_ms != 0 ? 0 : bucket_room(r.bucket, rule_of(&q->config), m->now_ms);
 }
 
 int64_t group_rate_waits_until(struct machine *m, const struct queue *q,
@@ -247,7 +269,8 @@ void group_rate_charge(struct machine *m, struct queue *q, struct slice name)
 {
     struct record was = load(m, q, name);
     struct record r =
-        record_for(m, q, bucket_take(was.bucket, rule_of(&q->config), m->now_ms));
+        record_for(m, q, bucket_take(was.bucket, rule_of(&q->config), m->now_ms),
+                   was.paused_until_ms);
 
     replace(m, q, name, &was, &r);
 }
@@ -257,7 +280,8 @@ void group_rate_refund(struct machine *m, struct queue *q, struct slice name,
 {
     struct record was = load(m, q, name);
     struct record r =
-        record_for(m, q, bucket_refund(was.bucket, rule_of(&q->config), taken_ms));
+        record_for(m, q, bucket_refund(was.bucket, rule_of(&q->config), taken_ms),
+                   was.paused_until_ms);
 
     if (was.due_ms != 0) {
         renew(m, q, name, &was, &r);
@@ -280,7 +304,7 @@ void group_rate_configure(struct machine *m, struct queue *q,
 void group_rate_review(struct machine *m, struct queue *q, struct slice name)
 {
     const struct record was = load(m, q, name);
-    const struct record r = record_for(m, q, was.bucket);
+    const struct record r = record_for(m, q, was.bucket, was.paused_until_ms);
 
     renew(m, q, name, &was, &r);
 }
@@ -310,10 +334,44 @@ bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget)
             store_fail(m->store, HF_E_CORRUPT); /* I24 */
             return false;
         }
-        r = record_for(m, q, was.bucket);
+        r = record_for(m, q, was.bucket, was.paused_until_ms);
         renew(m, q, name, &was, &r);
     }
     return true;
+}
+
+/* ---- pauses ---- */
+
+int64_t group_rate_paused_until(struct machine *m, const struct queue *q, struct slice name)
+{
+    return q->rate.groups_waiting > 0 ? load(m, q, name).paused_until_ms : 0;
+}
+
+int64_t group_rate_pause(struct machine *m, struct queue *q, struct slice name, int64_t until_ms)
+{
+    const struct record was = load(m, q, name);
+    const struct record r = record_for(
+        m, q, was.bucket, until_ms > was.paused_until_ms ? until_ms : was.paused_until_ms);
+
+    renew(m, q, name, &was, &r);
+    return r.paused_until_ms;
+}
+
+void apply_queue_resume_group(struct machine *m, const struct apply *a)
+{
+    const struct op_queue_resume_group *op = &a->request->queue_resume_group;
+    struct queue *q = queue_find(&m->queues, op->queue);
+
+    if (check_queue_resume_group(m, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    const struct record was = load(m, q, op->group);
+    const struct record r = record_for(m, q, was.bucket, 0);
+
+    if (was.paused_until_ms != 0) {
+        renew(m, q, op->group, &was, &r);
+    }
+    m->chain = machine_mix(m->chain, (uint64_t)was.paused_until_ms);
 }
 
 /* ---- I24 ---- */
@@ -337,12 +395,13 @@ static int check_record(void *ctx, struct slice key, struct slice value)
         c->timers++;
         return HF_OK;
     }
-    r = decode(value.data);
+    r = decode(value);
     c->buckets++;
     c->waiting +=
         r.waits ? machine_mix(1, c->queue) : 0; /* one sum checks every queue */
     return q != NULL &&
                    (r.generation <= q->rate.group_generation || may_have_wrapped(q)) &&
+                   (r.paused_until_ms == 0 || (r.waits && r.due_ms == r.paused_until_ms)) &&
                    (r.waits || r.generation != q->rate.group_generation ||
                     bucket_room(r.bucket, rule_of(&q->config), c->m->now_ms) > 0) &&
                    store_get(c->m->store, TREE_GROUP_RATE,

@@ -14,6 +14,7 @@
 #include "raftlog/rules/retry.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/kind_counts.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/suspect.h"
@@ -257,6 +258,7 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
         if (!slot->excused) {
             counter_add(m, &slot->failures);
             q->failed++;
+            kind_counts_add(m, q, id, slot, KIND_FAILED, -1);
         }
         standing_note_lapse(slot);
         slot_set_error(slot, slice_text("lease_expired"));
@@ -316,6 +318,13 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot, enum lease_end end, int64_t delay_ms,
                        struct slice reason, uint64_t random)
 {
+    return lease_end_with_limit(m, q, id, slot, end, delay_ms, reason, random, 0);
+}
+
+struct place lease_end_with_limit(struct machine *m, struct queue *q, uint64_t id,
+                                  struct slot *slot, enum lease_end end, int64_t delay_ms,
+                                  struct slice reason, uint64_t random, uint32_t max_failures)
+{
     const int64_t leased_position_ms = slot->position_ms;
     struct place place = {.state = MESSAGE_READY};
     enum dead_reason dead;
@@ -325,6 +334,9 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
               m->level >= 4 ? reason : error_text_head(reason, LIMIT_REASON));
     note_attempt(m, q, id, slot, end, reason);
     dead = given_up(q, slot, end);
+    if (dead == DEAD_NOT && max_failures != 0 && slot->failures >= max_failures) {
+        dead = DEAD_FAILURES;
+    }
     expired = place_is_expired(m, q, slot);
     if (expired && (dead == DEAD_NOT || !moves_on(q, slot))) {
         uint64_t parked = q->parked;

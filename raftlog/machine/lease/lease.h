@@ -71,6 +71,10 @@ bool lease_is_last_try(const struct queue *q, const struct slot *slot);
 struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot, enum lease_end end, int64_t delay_ms,
                        struct slice reason, uint64_t random);
+/* The same with a consumer's own limit on failures, beside that of the queue. 0 means none. */
+struct place lease_end_with_limit(struct machine *m, struct queue *q, uint64_t id,
+                                  struct slot *slot, enum lease_end end, int64_t delay_ms,
+                                  struct slice reason, uint64_t random, uint32_t max_failures);
 
 /* End the expired lease under the cursor of `due`, as lease_end does. With `lease_backoff` the
  * message waits as the retry policy says, counted from the lease's deadline. After a crash, it may

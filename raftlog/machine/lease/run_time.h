@@ -12,16 +12,19 @@
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/standing.h"
 
-/* Count the run that a settle ends. `state` is where the settle found the message. */
-static inline void run_time_add(const struct machine *m, struct queue *q,
-                                const struct slot *slot, enum message_state state)
+/* Count the run that a settle ends. `state` is where the settle found the message. Returns its
+ * length in ms, or -1 if it was no run. */
+static inline int64_t run_time_add(const struct machine *m, struct queue *q,
+                                   const struct slot *slot, enum message_state state)
 {
     if (state == MESSAGE_LEASED || standing_has_lapsed(slot)) {
         const int64_t ms = m->now_ms > slot->since_ms ? m->now_ms - slot->since_ms : 0;
 
         q->run_ms += (uint64_t)ms;
         q->run_buckets[run_bucket_of(ms)]++;
+        return ms;
     }
+    return -1;
 }
 
 #endif

@@ -37,6 +37,8 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/kind_counts.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/run_time.h"
@@ -140,18 +142,30 @@ static bool takes_any_delivery(const struct settling *s)
     return s->op->any_delivery && s->q->config.value[QUEUE_strict_receipts] == 0;
 }
 
+static void count_run(const struct settling *s, uint64_t id, const struct hold *h,
+                      enum kind_outcome outcome)
+{
+    kind_counts_add(s->m, s->q, id, &h->slot, outcome,
+                    run_time_add(s->m, s->q, &h->slot, h->place.state));
+}
+
 static void ack(struct settling *s, uint64_t id, struct hold *h,
                 struct op_settle_result *r)
 {
+    const bool is_success = s->entry->means == 0 || s->entry->means == ACK_MEANS_UNREPORTED;
+
     r->late = h->place.state != MESSAGE_LEASED || h->place.due_ms <= s->m->now_ms;
     place_drop(s->m, s->q, h->place.state);
     consumer_settled(s->m, id, &h->slot);
-    run_time_add(s->m, s->q, &h->slot, h->place.state);
+    count_run(s, id, h,
+              is_success                            ? KIND_SUCCEEDED
+              : s->entry->means == ACK_MEANS_FAILED ? KIND_FAILED
+                                                    : KIND_NEITHER);
     ending_note_ack(s->m, s->q, id, &h->slot, s->entry);
     acked_keep(s->m, s->q, id, &h->slot);
     gone_acked(s->m, id, h->slot.epoch);
     s->q->acked_total++;
-    s->q->acks_done += s->entry->means == 0 || s->entry->means == ACK_MEANS_UNREPORTED;
+    s->q->acks_done += is_success;
     s->q->acks_failed += s->entry->means == ACK_MEANS_FAILED;
     r->state = MESSAGE_DELETED;
 }
@@ -163,6 +177,19 @@ static const char *why_over(const struct hold *h)
                                                   : "the lease has ended";
 }
 
+/* Returns when the pause of the message's group ends, or 0 if it has no group. */
+static int64_t pause_group(struct settling *s, uint64_t id, const struct slot *slot,
+                           int64_t delay_ms)
+{
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
+
+    if ((slot->flags & SLOT_GROUPED) == 0 || !group_name_of(s->m, id, copy, &name)) {
+        return 0;
+    }
+    return group_rate_pause(s->m, s->q, name, s->m->now_ms + delay_ms);
+}
+
 static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_ms,
                 const struct op_settle_entry *e, struct op_settle_result *r)
 {
@@ -172,6 +199,7 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
         [SETTLE_REJECT] = LEASE_REJECTED,  [SETTLE_PARK] = LEASE_PARKED,
     };
     enum lease_end how = ends[s->op->kind];
+    int64_t paused_until_ms = 0;
     struct place place;
 
     if (h->place.state == MESSAGE_READY && takes_any_delivery(s)) {
@@ -190,7 +218,7 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
         return;
     }
     if (how != LEASE_RELEASED) {
-        run_time_add(s->m, s->q, &h->slot, h->place.state);
+        count_run(s, id, h, KIND_FAILED);
     }
     if (how == LEASE_RELEASED && s->op->undelivered) {
         how = LEASE_UNDELIVERED;
@@ -215,9 +243,27 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
 
         delay_ms = policy_ms > delay_ms ? policy_ms : delay_ms;
     }
-    place = lease_end(s->m, s->q, id, &h->slot, how, delay_ms, e->reason, s->random);
+    if (e->pause_group && delay_ms > 0) {
+        paused_until_ms = pause_group(s, id, &h->slot, delay_ms);
+    }
+    /* In a paused group it waits as a ready message, so that a resume frees it with the others. */
+    place = lease_end_with_limit(s->m, s->q, id, &h->slot, how,
+                                 paused_until_ms != 0 ? 0 : delay_ms, e->reason, s->random,
+                                 e->max_failures);
     r->state = place.state;
-    r->next_visible_at = place.due_ms;
+    r->next_visible_at = place.state == MESSAGE_READY ? paused_until_ms : place.due_ms;
+}
+
+static int check_checkpoint(struct settling *s, uint64_t id, struct op_error *error)
+{
+    const uint32_t len = s->entry->checkpoint.len;
+
+    if (len > 0 && budget_is_overdrawn(s->m, s->q) &&
+        len > notes_checkpoint(s->m, s->q, id).len) {
+        return refuse(&s->m->arena, error, HF_E_QUEUE_FULL, "checkpoint",
+                      "the checkpoint cannot grow, because the queue's budget is exceeded");
+    }
+    return HF_OK;
 }
 
 static void extend(struct settling *s, const struct receipt *receipt, struct hold *h,
@@ -225,6 +271,7 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
 {
     uint64_t id = receipt->message;
     int64_t now = s->m->now_ms;
+    const struct slice checkpoint = s->entry->checkpoint;
     int64_t cap = h->slot.since_ms + s->q->config.value[QUEUE_max_lease_total];
     int64_t inflight = s->q->config.value[QUEUE_max_inflight];
     struct place place = {
@@ -259,8 +306,13 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
                      "the lease has ended and the queue is at max_inflight");
         return;
     }
-    if (place.due_ms > cap && leased && suspect_heeds(&h->slot, s->op->isolation)) {
-        /* Even if the lease cannot grow: a suspect that stayed excused would never fail. */
+    if (check_checkpoint(s, id, &r->error) != HF_OK) {
+        return;
+    }
+    if (place.due_ms > cap && leased &&
+        (suspect_heeds(&h->slot, s->op->isolation) || checkpoint.data != NULL)) {
+        /* Even if the lease cannot grow: a suspect that stayed excused would never fail, and the
+         * next attempt needs the checkpoint. */
         place.due_ms = cap > now ? cap : h->place.due_ms;
         r->capped = true;
     } else if (place.due_ms > cap) {
@@ -282,6 +334,9 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
         standing_end_wait(&h->slot);
     }
     suspect_on_extend(&h->slot, s->op->isolation, s->m->level);
+    if (checkpoint.data != NULL && notes_set_checkpoint(s->m, s->q, id, &h->slot, checkpoint)) {
+        suspect_on_advance(&h->slot);
+    }
     place_put(s->m, s->q, id, &h->slot, place);
     if (s->entry->progress.data != NULL) {
         notes_set_progress(s->m, s->q, id, &h->slot, s->entry->progress);

@@ -88,4 +88,12 @@ static inline void suspect_clear(struct slot *slot)
     slot->crashes = 0;
 }
 
+/* The holder has saved a new checkpoint. A job that advances will finish however often its worker
+ * dies, so it is no suspect, and the expiry of this lease counts no failure. */
+static inline void suspect_on_advance(struct slot *slot)
+{
+    suspect_clear(slot);
+    slot->excused = true;
+}
+
 #endif

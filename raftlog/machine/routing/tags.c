@@ -2,6 +2,7 @@
 #include "raftlog/machine/routing/tags.h"
 
 #include "proto/bytes.h"
+#include "proto/check.h"
 #include "raftlog/rules/filter.h"
 
 #define SPOT_BYTES 20u
@@ -130,6 +131,34 @@ struct spot tags_first(struct machine *m, uint32_t queue, struct slice tag, bool
 {
     return tags_seek(m, TREE_TAGGED, heads ? queue | GROUPED_BIT : queue, tag,
                      &(struct spot){.priority = priority});
+}
+
+bool tags_next(struct machine *m, enum store_tree tree, struct slice prefix,
+               uint8_t copy[LIMIT_TAG], struct slice *tag)
+{
+    uint8_t from[TAGS_KEY_MAX + 2];
+    struct slice key;
+    struct slice value;
+
+    CHECK(prefix.len <= 5 && tag->len <= LIMIT_TAG);
+    memset(from, 0xff, sizeof from); /* This sorts after all keys with that tag. */
+    memcpy(from, prefix.data, prefix.len);
+    from[prefix.len] = (uint8_t)tag->len;
+    if (tag->len > 0) {
+        memcpy(from + prefix.len + 1, tag->data, tag->len);
+    }
+    if (!store_seek(m->store, tree, slice_of(from, prefix.len + 1 + tag->len + SPOT_BYTES), &key,
+                    &value) ||
+        key.len <= prefix.len || memcmp(key.data, prefix.data, prefix.len) != 0) {
+        return false;
+    }
+    const uint32_t len = key.data[prefix.len];
+
+    if (len > LIMIT_TAG || key.len < prefix.len + 1 + len) {
+        return false;
+    }
+    *tag = slice_of(memcpy(copy, key.data + prefix.len + 1, len), len);
+    return true;
 }
 
 bool tags_any(struct machine *m, uint32_t queue, struct slice filter)

@@ -49,6 +49,11 @@ void tags_drop_head(struct machine *m, const struct queue *q, struct slice tag,
 struct spot tags_first(struct machine *m, uint32_t queue, struct slice tag, bool heads,
                        uint32_t priority);
 
+/* Find the tag that follows *tag in an index whose keys are `prefix`, a length and a tag. An empty
+ * *tag finds the first. The result is in `copy`. */
+bool tags_next(struct machine *m, enum store_tree tree, struct slice prefix,
+               uint8_t copy[LIMIT_TAG], struct slice *tag);
+
 /* Is there anything that passes the filter? */
 bool tags_any(struct machine *m, uint32_t queue, struct slice filter);
 

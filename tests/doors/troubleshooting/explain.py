@@ -193,6 +193,22 @@ def group_rate_limit(q):
     return {"id": q.send(group="G")}, r'group "G" is at its rate limit \(group_rate=1 per 1h\)', {}
 
 
+@situation("group_paused", group_order="none")
+def group_paused(q):
+    q.send(group="G")
+    q.settle("release", delay="1h", pause_group=True)
+    return {"id": q.send(group="G")}, f'group "G" is paused until 20.*queue resume {q.name} --group G', {}
+
+
+@situation("ready", group_order="none", max_inflight_per_group=4)
+def kinds_without_a_worker(q):
+    q.send(tag="old")
+    stream(q, filter="old")[0].readline()
+    for fields in ({"tag": "old"}, {"tag": "new"}, {"tag": "old", "group": "G"}, {"tag": "newer", "group": "G"}):
+        q.send(**fields)
+    return {}, 'No worker takes the kinds "new", "newer"', {"unserved": [{"tag": "new"}, {"tag": "newer"}]}
+
+
 @situation("no_consumer")
 def a_consumer_has_left_its_gateway(q):
     message = q.send(tag="b")

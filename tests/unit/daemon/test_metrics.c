@@ -17,6 +17,7 @@ static int setup(void **state)
 static char *text_of(const struct op_queue_list_reply *queues)
 {
     struct metrics_gauges gauges = {.term = 7, .quorum_age_ms = -1};
+    struct op_kind_info kind = {.tag = slice_text("gr\xc3\xbc\"%\xff"), .runs = 2, .run_ms = 1500};
     struct op_buffer out = {0};
 
     metrics_text(&metrics, &gauges, 3, queues, &out);
@@ -30,6 +31,9 @@ static char *text_of(const struct op_queue_list_reply *queues)
                     queues != NULL, &out);
     metrics_token(slice_text("u"), slice_text("t"), 1, true, &out);
     metrics_retention(slice_text("q"), 1000, true, &out);
+    metrics_kinds(&(struct op_queue_list_reply){.queues = &(struct op_queue_info){.name = slice_text("q")},
+                                                .count = queues != NULL},
+                  &(struct op_queue_kinds_reply){.kinds = &kind, .count = 1}, &out);
     rejections_text(&(struct rejections){0}, &out);
     op_buffer_append(&out, "", 1);
     assert_false(out.failed);

@@ -320,7 +320,7 @@ static void receive_has_bounds(void **state)
     struct slice queues[LIMIT_RECEIVE_QUEUES + 1];
     char names[LIMIT_RECEIVE_QUEUES + 1];
     struct op_request request;
-    struct slice filter = text_of(LIMIT_FILTER + 1);
+    struct slice filter = text_of(LIMIT_RECEIVE_FILTER + 1);
 
     for (uint32_t i = 0; i <= LIMIT_RECEIVE_QUEUES; i++) {
         names[i] = (char)('a' + i);
@@ -363,7 +363,7 @@ static void receive_has_bounds(void **state)
     assert_bounds(x, 16, 16);
 
     request = receive_of(queues, 1);
-    request.receive.filter = slice_of(filter.data, LIMIT_FILTER);
+    request.receive.filter = slice_of(filter.data, LIMIT_RECEIVE_FILTER);
     accepts(x, request);
     request.receive.filter = filter;
     refuses(x, request, HF_E_INVALID_ARGUMENT, "filter");

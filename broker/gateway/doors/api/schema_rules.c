@@ -34,6 +34,8 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
     "!kind=ack " in ".result, !kind=ack " in ".result_base64, "                        \
     "!kind=ack " in ".means, !kind=ack " in ".last_error, "                            \
     "!kind=extend " in ".progress, "                                                   \
+    "!kind=extend " in ".checkpoint, !kind=extend " in ".checkpoint_base64, "          \
+    "!kind=release " in ".pause_group=true, !kind=fail " in ".max_failures, "          \
     "!kind=release|park " in ".rank, !kind=release|fail|reject|park " in ".reason"
 #define ONE_SUBJECT "queue topic, queue feature, topic feature, !queue !topic !feature"
 #define ONE_FORM    "tag tag_base64, group group_base64"
@@ -51,7 +53,9 @@ static const struct {
     {"op_send_entry",
      ONE_OF("body", "body_base64") ", " ONE_FORM
                                    ", delay deliver_at, bundle_queue !bundle"},
-    {"op_settle_entry", "result result_base64"},
+    {"op_settle_entry",
+     "result result_base64, checkpoint checkpoint_base64, checkpoint !delay>0, "
+     "checkpoint_base64 !delay>0, pause_group=true !delay"},
     {"op_noop", "body body_base64"},
     {"op_send", NUMBERED},
     {"op_publish", NUMBERED ", entries.bundle"},
@@ -70,8 +74,9 @@ static const struct {
                    "!kind=cancel cancel, kind=send|cancel settle, "
                    "!kind=send|cancel !settle, " SETTLING("settle")},
     {"op_settle",
-     "!kind=release untouched=true, !kind=ack|extend any_delivery=true, " SETTLING(
-         "entries")},
+     "!kind=release untouched=true, !kind=ack|extend any_delivery=true, "
+     "any_delivery=true entries.checkpoint, any_delivery=true entries.checkpoint_base64, "
+     SETTLING("entries")},
     {"op_cancel", ONE_OF("id", "key")},
     {"op_get", ONE_OF("id", "key") ", id cursor"},
     {"op_subscribe", "credit !credit>0"},
@@ -101,6 +106,7 @@ static const struct {
     {"op_peek", "!state=scheduled from, !state=scheduled to, " ONE_FORM},
     {"op_queue_groups", "group group_base64"},
     {"op_queue_purge_group", ONE_OF("group", "group_base64")},
+    {"op_queue_resume_group", ONE_OF("group", "group_base64")},
     {"op_pause", "mode=none until"},
     {"op_replay", ONE_OF("id", "from") ", id to, id due_from"},
     {"op_reclaim", ONE_OF("id", "consumer") ", id cursor"},

@@ -29,7 +29,7 @@ struct stream {
     struct hf_client *client;
     struct client_subscription subscription;
     char queue[LIMIT_QUEUE_NAME + 1];
-    char filter[LIMIT_FILTER + 1];
+    char filter[LIMIT_RECEIVE_FILTER + 1];
     char consumer[LIMIT_ACTOR + 1];
     uint8_t session[CLIENT_SESSION_BYTES];
     uint32_t credit;

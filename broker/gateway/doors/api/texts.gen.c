@@ -1073,6 +1073,22 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "Permission: `schedule` on `queue`.\n",
     },
+    [OP_QUEUE_RESUME_GROUP] = {
+        "Queues",
+        "End the [pause of a group](semantics.md#pausing-a-group), which a release with `pause_group` has begun",
+        "A group that is\n"
+        "not paused is not an error.\n"
+        "\n"
+        "Permission: `manage` on `queue`.\n",
+    },
+    [OP_QUEUE_KINDS] = {
+        "Queues",
+        "Get the [counts for each kind](semantics.md#counts-for-each-kind) of a queue's jobs",
+        "The kind of a job is its tag. A\n"
+        "node keeps these counts in memory, so they begin at 0 when it starts, and differ after a change of leader.\n"
+        "\n"
+        "Permission: `view` on `queue`.\n",
+    },
     [OP_RECEIVE_WITHDRAW] = {
         "Consuming",
         "End the wait of a RECEIVE or TOPIC_CHECK of this connection",

@@ -891,6 +891,22 @@ public final class Ops {
     }
 
     /**
+     * End the pause of a group, which a release with pause_group has begun. A group that is not paused is not
+     * an error.
+     */
+    public void queueResumeGroup(Wire.QueueResumeGroupRequest request) {
+        caller.call(request);
+    }
+
+    /**
+     * Get the counts for each kind of a queue's jobs. The kind of a job is its tag. A node keeps these counts
+     * in memory, so they begin at 0 when it starts, and differ after a change of leader.
+     */
+    public Wire.QueueKindsReply queueKinds(Wire.QueueKindsRequest request) {
+        return caller.call(request);
+    }
+
+    /**
      * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its
      * wait were over, so it may still return messages that were being leased. Nothing is logged, and an
      * unknown request is not an error.

@@ -2676,8 +2676,30 @@ public final class Wire {
         public String lastError() { return lastError == null ? "" : lastError; }
         public SettleEntry lastError(String value) { lastError = value; return this; }
 
+        byte[] checkpoint;
+        /**
+         * A value that the job's later attempts get; an empty one removes it. Only for an extend by more than 0,
+         * and not with any_delivery.
+         */
+        public byte[] checkpoint() { return checkpoint == null ? new byte[0] : checkpoint; }
+        public SettleEntry checkpoint(byte[] value) { checkpoint = value; return this; }
+
+        Boolean pauseGroup;
+        /** The message's whole group waits for delay. Only for a release with delay. */
+        public boolean pauseGroup() { return pauseGroup == null ? false : pauseGroup; }
+        public SettleEntry pauseGroup(boolean value) { pauseGroup = value; return this; }
+
+        Long maxFailures;
+        /**
+         * Dead-letter the message if it now has this many failures. The queue's own limit applies too. Only for
+         * fail.
+         */
+        public long maxFailures() { return maxFailures == null ? 0 : maxFailures; }
+        public SettleEntry maxFailures(long value) { maxFailures = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {receipt, delay, reason, rank, result, progress, means, lastError});
+            out.begin(new Object[] {receipt, delay, reason, rank, result, progress, means, lastError, checkpoint,
+                pauseGroup, maxFailures});
             out.bytes(24, receipt);
             out.duration(11, delay);
             out.text(25, reason);
@@ -2686,6 +2708,9 @@ public final class Wire {
             out.text(344, progress);
             out.unsigned(900, means);
             out.text(98, lastError);
+            out.bytes(840, checkpoint);
+            out.bool(841, pauseGroup);
+            out.unsigned(842, maxFailures);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2698,6 +2723,9 @@ public final class Wire {
                 case 344 -> progress = in.text();
                 case 900 -> means = in.unsigned();
                 case 98 -> lastError = in.text();
+                case 840 -> checkpoint = in.bytes();
+                case 841 -> pauseGroup = in.bool();
+                case 842 -> maxFailures = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -4999,7 +5027,7 @@ public final class Wire {
         public QueueGroupsRequest queue(String value) { queue = value; return this; }
 
         String group;
-        /** Only this group; the list is empty if it has no message that counts. */
+        /** Only this group; the list is empty if it is not paused and has no message that counts. */
         public String group() { return group == null ? "" : group; }
         public QueueGroupsRequest group(String value) { group = value; return this; }
 
@@ -7786,6 +7814,67 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record queue_resume_group. */
+    public static final class QueueResumeGroupRequest extends Request<Empty> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public QueueResumeGroupRequest queue(String value) { queue = value; return this; }
+
+        String group;
+        /** Name of the group. */
+        public String group() { return group == null ? "" : group; }
+        public QueueResumeGroupRequest group(String value) { group = value; return this; }
+
+        @Override public int operation() { return 120; }
+        @Override public Empty newReply() { return new Empty(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, group});
+            out.text(1, queue);
+            out.text(7, group);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 7 -> group = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record queue_kinds. */
+    public static final class QueueKindsRequest extends Request<QueueKindsReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public QueueKindsRequest queue(String value) { queue = value; return this; }
+
+        @Override public int operation() { return 121; }
+        @Override public QueueKindsReply newReply() { return new QueueKindsReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue});
+            out.text(1, queue);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record receive_withdraw. */
     public static final class ReceiveWithdrawRequest extends Request<Empty> {
         Long requestId;
@@ -8826,7 +8915,7 @@ public final class Wire {
         public QueueInfo rateLimitedMs(long value) { rateLimitedMs = value; return this; }
 
         Long rateLimitedGroups;
-        /** Groups that must wait for group_rate. */
+        /** Groups that must wait for group_rate, or are paused. */
         public long rateLimitedGroups() { return rateLimitedGroups == null ? 0 : rateLimitedGroups; }
         public QueueInfo rateLimitedGroups(long value) { rateLimitedGroups = value; return this; }
 
@@ -9671,11 +9760,16 @@ public final class Wire {
         public long crashes() { return crashes == null ? 0 : crashes; }
         public Message crashes(long value) { crashes = value; return this; }
 
+        byte[] checkpoint;
+        /** Only in a message that was received: the last checkpoint that an attempt has saved. */
+        public byte[] checkpoint() { return checkpoint == null ? new byte[0] : checkpoint; }
+        public Message checkpoint(byte[] value) { checkpoint = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, body, attributes, tag, keys, group, priority, receipt, id, state,
                 deliveries, failures, retry, lastTry, sentAt, firstReceivedAt, nextVisibleAt, leasedSince, consumer,
                 lastError, version, topicMessageId, expiresAt, ackedAt, follows, deadLetters, rank, notice,
-                redrivenAt, suspect, bundle, bundleQueue, crashes});
+                redrivenAt, suspect, bundle, bundleQueue, crashes, checkpoint});
             out.text(1, queue);
             out.bytes(3, body);
             out.values(4, attributes);
@@ -9709,6 +9803,7 @@ public final class Wire {
             out.text(356, bundle);
             out.text(357, bundleQueue);
             out.unsigned(740, crashes);
+            out.bytes(840, checkpoint);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9746,6 +9841,7 @@ public final class Wire {
                 case 356 -> bundle = in.text();
                 case 357 -> bundleQueue = in.text();
                 case 740 -> crashes = in.unsigned();
+                case 840 -> checkpoint = in.bytes();
                 default -> in.skip();
             }
         }
@@ -11345,8 +11441,14 @@ public final class Wire {
         public Instant rateLimitedUntil() { return rateLimitedUntil; }
         public GroupInfo rateLimitedUntil(Instant value) { rateLimitedUntil = value; return this; }
 
+        Instant pausedUntil;
+        /** Unix ms until which the group is paused; 0 or absent = it is not. Null if absent. */
+        public Instant pausedUntil() { return pausedUntil; }
+        public GroupInfo pausedUntil(Instant value) { pausedUntil = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {group, ready, leased, retrying, parked, oldestReady, rateLimitedUntil});
+            out.begin(new Object[] {group, ready, leased, retrying, parked, oldestReady, rateLimitedUntil,
+                pausedUntil});
             out.text(7, group);
             out.unsigned(71, ready);
             out.unsigned(72, leased);
@@ -11354,6 +11456,7 @@ public final class Wire {
             out.unsigned(74, parked);
             out.duration(77, oldestReady);
             out.time(440, rateLimitedUntil);
+            out.time(136, pausedUntil);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -11365,6 +11468,7 @@ public final class Wire {
                 case 74 -> parked = in.unsigned();
                 case 77 -> oldestReady = in.duration();
                 case 440 -> rateLimitedUntil = in.time();
+                case 136 -> pausedUntil = in.time();
                 default -> in.skip();
             }
         }
@@ -12024,6 +12128,26 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record unserved_kind. */
+    public static final class UnservedKind extends Fields {
+        String tag;
+        /** The tag of these jobs. */
+        public String tag() { return tag == null ? "" : tag; }
+        public UnservedKind tag(String value) { tag = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {tag});
+            out.text(5, tag);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 5 -> tag = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record explain_reply. */
     public static final class ExplainReply extends Fields {
         String reason;
@@ -12112,9 +12236,17 @@ public final class Wire {
         public long searched() { return searched == null ? 0 : searched; }
         public ExplainReply searched(long value) { searched = value; return this; }
 
+        List<UnservedKind> unserved;
+        /**
+         * Without id and key: up to 8 kinds of ready jobs that no consumer's filter matches, if there are
+         * consumers.
+         */
+        public List<UnservedKind> unserved() { return unserved == null ? List.of() : unserved; }
+        public ExplainReply unserved(List<UnservedKind> value) { unserved = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {reason, explanation, id, until, ahead, behind, consumer, user, movedTo,
-                lastError, runTime, earlierRunTime, backlogTime, jobState, cursor, searched});
+                lastError, runTime, earlierRunTime, backlogTime, jobState, cursor, searched, unserved});
             out.text(25, reason);
             out.text(490, explanation);
             out.id(27, id);
@@ -12131,6 +12263,7 @@ public final class Wire {
             out.unsigned(904, jobState);
             out.bytes(30, cursor);
             out.unsigned(703, searched);
+            out.records(844, unserved);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -12151,6 +12284,7 @@ public final class Wire {
                 case 904 -> jobState = in.unsigned();
                 case 30 -> cursor = in.bytes();
                 case 703 -> searched = in.unsigned();
+                case 844 -> unserved = in.records(UnservedKind::new);
                 default -> in.skip();
             }
         }
@@ -12717,9 +12851,14 @@ public final class Wire {
         public byte[] result() { return result == null ? new byte[0] : result; }
         public Job result(byte[] value) { result = value; return this; }
 
+        byte[] checkpoint;
+        /** Its last checkpoint, until it leaves the queue. */
+        public byte[] checkpoint() { return checkpoint == null ? new byte[0] : checkpoint; }
+        public Job checkpoint(byte[] value) { checkpoint = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {id, state, reason, movedTo, keys, sentAt, due, startedAt, endedAt, keptUntil,
-                consumer, deliveries, failures, lastError, attempts, progress, result});
+                consumer, deliveries, failures, lastError, attempts, progress, result, checkpoint});
             out.id(27, id);
             out.unsigned(29, state);
             out.text(25, reason);
@@ -12737,6 +12876,7 @@ public final class Wire {
             out.records(347, attempts);
             out.text(344, progress);
             out.bytes(343, result);
+            out.bytes(840, checkpoint);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -12758,6 +12898,7 @@ public final class Wire {
                 case 347 -> attempts = in.records(JobAttempt::new);
                 case 344 -> progress = in.text();
                 case 343 -> result = in.bytes();
+                case 840 -> checkpoint = in.bytes();
                 default -> in.skip();
             }
         }
@@ -13043,6 +13184,74 @@ public final class Wire {
             switch (field) {
                 case 363 -> bundles = in.records(BundleInfo::new);
                 case 84 -> more = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record kind_info. */
+    public static final class KindInfo extends Fields {
+        String tag;
+        /** The tag of these jobs. */
+        public String tag() { return tag == null ? "" : tag; }
+        public KindInfo tag(String value) { tag = value; return this; }
+
+        Long succeeded;
+        /** Acks that reported a success or no outcome. */
+        public long succeeded() { return succeeded == null ? 0 : succeeded; }
+        public KindInfo succeeded(long value) { succeeded = value; return this; }
+
+        Long failed;
+        /** Attempts that failed, were rejected or parked, or whose expired lease counted a failure. */
+        public long failed() { return failed == null ? 0 : failed; }
+        public KindInfo failed(long value) { failed = value; return this; }
+
+        Long runs;
+        /** Attempts that an ack or a failure has ended, without expired leases. */
+        public long runs() { return runs == null ? 0 : runs; }
+        public KindInfo runs(long value) { runs = value; return this; }
+
+        Long runMs;
+        /** The sum of their run times, in ms from the delivery to its end. */
+        public long runMs() { return runMs == null ? 0 : runMs; }
+        public KindInfo runMs(long value) { runMs = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {tag, succeeded, failed, runs, runMs});
+            out.text(5, tag);
+            out.unsigned(366, succeeded);
+            out.unsigned(82, failed);
+            out.unsigned(301, runs);
+            out.unsigned(302, runMs);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 5 -> tag = in.text();
+                case 366 -> succeeded = in.unsigned();
+                case 82 -> failed = in.unsigned();
+                case 301 -> runs = in.unsigned();
+                case 302 -> runMs = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record queue_kinds_reply. */
+    public static final class QueueKindsReply extends Fields {
+        List<KindInfo> kinds;
+        /** In the order of their tags. */
+        public List<KindInfo> kinds() { return kinds == null ? List.of() : kinds; }
+        public QueueKindsReply kinds(List<KindInfo> value) { kinds = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {kinds});
+            out.records(843, kinds);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 843 -> kinds = in.records(KindInfo::new);
                 default -> in.skip();
             }
         }
