@@ -19,6 +19,7 @@ services:
     stop_grace_period: 20s
     ulimits:
       nofile: 65536
+      core: 0 # A core dump would contain secrets and messages.
 
   # For `docker compose run`: a command as root, in which the CLI has all permissions. The node need not run.
   admin:

@@ -49,7 +49,7 @@ services:
   gateway:
     <<: *node
     build: {context: .., dockerfile: deploy/Dockerfile}
-    entrypoint: [holdfast-gateway, "--http-listen=0.0.0.0:7403", --drain-time=0s, --beanstalk-listen=off, --allow-insecure]
+    entrypoint: [holdfast-gateway, "--http-listen=0.0.0.0:7403", --drain-time=0s, --allow-insecure]
     environment:
       HOLDFAST_CLUSTER: node1:7400,node2:7400,node3:7400
     depends_on: [node1, node2, node3]

@@ -1927,8 +1927,9 @@ struct hf_grants {
 };
 
 /* Create a user, or change it. password: NULL leaves a known user's as it is, and gives
- * a new one none (it has tokens then). Only a verifier leaves this process. Whoever
- * logged in with the former password loses its connections. *existed may be NULL. */
+ * a new one none (it has tokens then). A password needs at least 12 characters. Only a
+ * verifier leaves this process. Whoever logged in with the former password loses its
+ * connections. *existed may be NULL. */
 HF_API int hf_user_set(struct hf_client *client, const char *user, const char *password,
                        int disabled, int *existed, struct hf_error *error);
 /* At most so many connections to each node, from its next login on; 0: as the nodes' option

@@ -189,3 +189,16 @@ size_t push_url_public_len(struct slice url)
 {
     return url.len > 0 ? take_until(&url, "?").len : 0;
 }
+
+size_t push_url_origin_len(struct slice text)
+{
+    struct slice rest = text;
+
+    while (rest.len > 0 && !skip(&rest, "://")) {
+        rest = slice_of(rest.data + 1, rest.len - 1);
+    }
+    if (rest.len > 0) {
+        (void)take_until(&rest, "/? ");
+    }
+    return text.len - rest.len;
+}

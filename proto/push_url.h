@@ -14,4 +14,7 @@ const char *push_url_problem(struct slice url);
 /* The length without the query. A query may hold a secret, so logs get only this part. */
 size_t push_url_public_len(struct slice url);
 
+/* The length of a text up to the end of the host and port of its first URL, or else all of it. */
+size_t push_url_origin_len(struct slice text);
+
 #endif

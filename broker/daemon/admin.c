@@ -3,8 +3,12 @@
 #include "broker/daemon/admin.h"
 #include "broker/base/address.h"
 #include "broker/daemon/console.h"
+#include "broker/base/host_header.h"
 #include "broker/base/log.h"
+#include "broker/base/metrics_access.h"
 #include "proto/check.h"
+#include "proto/client/link.h"
+#include "proto/encoding.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -13,6 +17,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/queue.h>
@@ -40,6 +45,7 @@ struct visitor {
 struct admin {
     struct MHD_Daemon *daemon;
     struct sockets listeners;
+    const char *const *hosts; /* see admin_open */
     int epoll_fd; /* of the listeners and the daemon */
     TAILQ_HEAD(, visitor) visitors;
     unsigned visitor_count;
@@ -255,6 +261,71 @@ static void answer_ready(struct admin *admin, struct answer *a)
     }
 }
 
+static const char *header_of(struct MHD_Connection *connection, const char *name)
+{
+    return MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
+}
+
+/* The bearer token, or the password of Basic authentication, which is then in the arena. */
+static struct slice token_of(struct MHD_Connection *connection, struct arena *arena)
+{
+    const char *header = header_of(connection, "Authorization");
+    const uint8_t *colon;
+    struct slice pair;
+
+    if (header != NULL && strncasecmp(header, "Bearer ", 7) == 0) {
+        return slice_text(header + 7);
+    }
+    if (header == NULL || strncasecmp(header, "Basic ", 6) != 0 ||
+        !base64_read(slice_text(header + 6), arena, &pair) || pair.len == 0) {
+        return (struct slice){0};
+    }
+    colon = memchr(pair.data, ':', pair.len);
+    return colon != NULL ? slice_of(colon + 1, pair.len - (size_t)(colon + 1 - pair.data))
+                         : (struct slice){0};
+}
+
+static enum monitor_access access_of(struct admin *admin, struct MHD_Connection *connection)
+{
+    const struct sockaddr *from =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+
+    arena_reset(&admin->arena);
+    return admin->calls->access(admin->ctx, token_of(connection, &admin->arena),
+                                link_is_loopback(from));
+}
+
+static void answer_page(struct admin *admin, struct MHD_Connection *connection,
+                        const char *path, struct answer *a)
+{
+    const enum monitor_access access = access_of(admin, connection);
+
+    if (access == MONITOR_NO_LOGIN) {
+        answer_text(a, MHD_HTTP_UNAUTHORIZED,
+                    METRICS_NEED_TOKEN ", or enter the token as the password. The root token "
+                                       "works only over loopback");
+    } else if (access == MONITOR_DENIED) {
+        answer_text(a, MHD_HTTP_FORBIDDEN, METRICS_NEED_PERMISSION);
+    } else if (strcmp(path, "/metrics") == 0) {
+        a->code = MHD_HTTP_OK;
+        a->type = "text/plain; version=0.0.4; charset=utf-8";
+        admin->calls->metrics(admin->ctx, access == MONITOR_ALLOWED, &a->body);
+    } else if (access == MONITOR_UNCHECKED) {
+        answer_text(a, MHD_HTTP_SERVICE_UNAVAILABLE,
+                    "this node cannot check the token, because it has no state yet");
+    } else if (strcmp(path, "/") == 0) {
+        a->code = MHD_HTTP_OK;
+        a->type = "text/html; charset=utf-8";
+        op_buffer_append(&a->body, console_html, console_html_bytes);
+    } else if (strcmp(path, "/api/status") == 0) {
+        api_status(admin, a);
+    } else if (strcmp(path, "/api/queues") == 0) {
+        api_queues(admin, connection, a);
+    } else {
+        answer_text(a, MHD_HTTP_NOT_FOUND, "page not found: see /");
+    }
+}
+
 static void answer_path(struct admin *admin, struct MHD_Connection *connection,
                         const char *path, struct answer *a)
 {
@@ -267,20 +338,8 @@ static void answer_path(struct admin *admin, struct MHD_Connection *connection,
         answer_text(a, MHD_HTTP_OK, "alive");
     } else if (strcmp(path, "/readyz") == 0) {
         answer_ready(admin, a);
-    } else if (strcmp(path, "/metrics") == 0) {
-        a->code = MHD_HTTP_OK;
-        a->type = "text/plain; version=0.0.4; charset=utf-8";
-        admin->calls->metrics(admin->ctx, &a->body);
-    } else if (strcmp(path, "/") == 0) {
-        a->code = MHD_HTTP_OK;
-        a->type = "text/html; charset=utf-8";
-        op_buffer_append(&a->body, console_html, console_html_bytes);
-    } else if (strcmp(path, "/api/status") == 0) {
-        api_status(admin, a);
-    } else if (strcmp(path, "/api/queues") == 0) {
-        api_queues(admin, connection, a);
     } else {
-        answer_text(a, MHD_HTTP_NOT_FOUND, "page not found: see /");
+        answer_page(admin, connection, path, a);
     }
 }
 
@@ -306,6 +365,9 @@ static enum MHD_Result admin_send(struct MHD_Connection *connection, struct answ
     (void)MHD_add_response_header(response, "X-Frame-Options", "DENY");
     if (a->code == MHD_HTTP_METHOD_NOT_ALLOWED) {
         (void)MHD_add_response_header(response, "Allow", "GET, HEAD");
+    }
+    if (a->code == MHD_HTTP_UNAUTHORIZED) {
+        (void)MHD_add_response_header(response, "WWW-Authenticate", "Basic realm=\"Holdfast\"");
     }
     result = MHD_queue_response(connection, a->code, response);
     MHD_destroy_response(response);
@@ -411,8 +473,11 @@ static enum MHD_Result admin_on_request(void *ctx, struct MHD_Connection *connec
     }
     visitor_leave(admin, v); /* it has asked: others have waited longer now */
     visitor_enter(admin, v);
-    if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 &&
-        strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
+    if (admin->hosts != NULL &&
+        !host_header_is_known(header_of(connection, "Host"), admin->hosts)) {
+        answer_text(&a, MHD_HTTP_FORBIDDEN, HOST_HEADER_UNKNOWN);
+    } else if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 &&
+               strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         answer_text(&a, MHD_HTTP_METHOD_NOT_ALLOWED,
                     "only GET and HEAD are supported");
     } else if (admin->calls == NULL || strcmp(url, "/healthz") == 0 ||
@@ -527,7 +592,8 @@ static void admin_free(struct admin *a)
     free(a);
 }
 
-int admin_open(const char *address, struct admin **out, char *why, size_t size)
+int admin_open(const char *address, const char *const *hosts, struct admin **out,
+               char *why, size_t size)
 {
     struct admin *a = calloc(1, sizeof *a);
     int rc;
@@ -536,6 +602,7 @@ int admin_open(const char *address, struct admin **out, char *why, size_t size)
         snprintf(why, size, "out of memory");
         return HF_E_MEMORY_LOW;
     }
+    a->hosts = hosts;
     arena_init(&a->arena, ADMIN_ARENA_BYTES);
     TAILQ_INIT(&a->visitors);
     a->epoll_fd = epoll_create1(EPOLL_CLOEXEC);

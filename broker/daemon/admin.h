@@ -8,6 +8,9 @@
  *     GET /api/status    JSON: this node and the members
  *     GET /api/queues    JSON: ?after=NAME&limit=N
  *
+ * The node's owner decides who may read all but the health checks (metrics_access.h). A browser
+ * sends the token as the password of Basic authentication.
+ *
  * libmicrohttpd without threads of its own: its epoll descriptor is watched by the
  * loop. Only while the state is being loaded, when the loop does not turn yet, a thread
  * answers (healthz 200, everything else 503).
@@ -18,6 +21,7 @@
 
 #include "broker/base/metrics.h"
 #include "broker/base/turn.h"
+#include "broker/daemon/request/monitor_access.h"
 #include "raftlog/raftlog.h"
 
 struct admin;
@@ -25,7 +29,9 @@ struct admin;
 struct admin_calls {
     /* False: `why` says what is missing. */
     bool (*ready)(void *ctx, char *why, size_t size);
-    void (*metrics)(void *ctx, struct op_buffer *out);
+    /* `token` is absent if the request has none. `is_local`: it came over loopback. */
+    enum monitor_access (*access)(void *ctx, struct slice token, bool is_local);
+    void (*metrics)(void *ctx, bool with_names, struct op_buffer *out);
     void (*status)(void *ctx, struct raftlog_status *status,
                    struct op_node_status_reply *node, struct metrics_gauges *gauges);
     const struct metrics *(*counters)(void *ctx);
@@ -35,8 +41,10 @@ struct admin_calls {
 };
 
 /* Listen on HOST:PORT and answer from a thread that the node is starting. HF_E_IO,
- * HF_E_MEMORY_LOW: `why` says what failed. */
-int admin_open(const char *address, struct admin **out, char *why, size_t size);
+ * HF_E_MEMORY_LOW: `why` says what failed. `hosts` is for host_header_is_known, or NULL to accept
+ * every Host. It is borrowed until admin_close. */
+int admin_open(const char *address, const char *const *hosts, struct admin **out,
+               char *why, size_t size);
 
 /* From now on answer from the loop. `turn` is borrowed until admin_close. */
 int admin_attach(struct admin *a, uv_loop_t *loop, struct turn *turn,

@@ -2,6 +2,7 @@
 #include "broker/daemon/config.h"
 #include "broker/base/networks.h"
 #include "broker/base/address.h"
+#include "broker/base/host_header.h"
 #include "broker/daemon/config_inside.h"
 #include "broker/base/invisible.h"
 #include "broker/base/text_input.h"
@@ -416,6 +417,19 @@ bool config_identifies_clients(const struct config *c)
     return c->auth || strcmp(c->tls_client_auth, "require") == 0;
 }
 
+/* `option` names the certificate that enables TLS on the address, and `path` is its value. */
+static int check_encrypted(const struct config *c, const char *address, const char *option,
+                           const char *path, struct config_error *error)
+{
+    if (path[0] != '\0' || address_is_loopback(address) || c->allow_insecure) {
+        return HF_OK;
+    }
+    SAY(error->what, "listening on %s", address);
+    SAY(error->why, "without TLS, messages can be read and changed on the network");
+    SAY(error->remedy, "set %s, listen on 127.0.0.1, or set allow-insecure = yes", option);
+    return HF_E_INVALID_ARGUMENT;
+}
+
 static int finish_addresses(struct config *c, struct config_error *error)
 {
     const char *const open[] = {c->peer_listen, c->http_listen};
@@ -468,7 +482,14 @@ static int finish_addresses(struct config *c, struct config_error *error)
             return HF_E_INVALID_ARGUMENT;
         }
     }
-    return HF_OK;
+    if (!host_header_list_is_valid(c->allow_host)) {
+        return refuse(error, "option allow-host", "an entry is not a host name",
+                      HOST_HEADER_LIST_REMEDY);
+    }
+    if (check_encrypted(c, c->listen, "tls-cert", c->tls_cert, error) != HF_OK) {
+        return HF_E_INVALID_ARGUMENT;
+    }
+    return check_encrypted(c, c->peer_listen, "peer-tls-cert", c->peer_tls_cert, error);
 }
 
 static int finish_timing(struct config *c, struct config_error *error)

@@ -86,8 +86,10 @@
       "private key of peer-tls-cert; must not be world-readable")                          \
     X(peer_tls_ca, "peer-tls-ca", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,           \
       "CA certificate for verifying other nodes, in PEM format")                                  \
+    X(allow_host, "allow-host", TEXT, "", 0, CONFIG_TEXT_BYTES - 1, false,             \
+      "without auth, further names with a dot that clients may use for http-listen")   \
     X(allow_insecure, "allow-insecure", FLAG, "no", 0, 1, false,                       \
-      "allow listening on non-loopback addresses without a secret or logins")                \
+      "allow listening on non-loopback addresses without TLS, a secret or logins")               \
     X(profile, "profile", CHOICE, "default", 0, 0, false,                              \
       "timing preset: default for a local network, or calm for a slow or busy one",        \
       .words = "default, calm")                                                        \

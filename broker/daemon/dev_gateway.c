@@ -91,7 +91,7 @@ pid_t dev_gateway_start(struct config *config)
     char secret[FILE_BYTES];
     char mns_cert[FILE_BYTES];
     char mns_key[FILE_BYTES];
-    char *argv[23] = {path, "--cluster", config->advertise, "--http-listen",
+    char *argv[26] = {path, "--cluster", config->advertise, "--http-listen",
                       config->gateway_listen};
     char **more = argv + 5;
     pid_t parent = getpid();
@@ -114,8 +114,15 @@ pid_t dev_gateway_start(struct config *config)
     } else if (config->grpc_listen[0] != '\0') {
         *more++ = "--grpc-listen";
         *more++ = config->grpc_listen;
+    }
+    if (config->beanstalk_listen[0] != '\0' || !config->auth) {
         *more++ = "--beanstalk-listen";
-        *more++ = config->beanstalk_listen;
+        *more++ = config->beanstalk_listen[0] != '\0' ? config->beanstalk_listen
+                                                      : "127.0.0.1:11300";
+    }
+    if (config->allow_host[0] != '\0') {
+        *more++ = "--allow-host";
+        *more++ = config->allow_host;
     }
     if (config->remoting_listen[0] == '\0') {
         *more++ = "--optional-ports";

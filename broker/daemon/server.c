@@ -62,6 +62,7 @@ struct server {
     struct leader *leader;
     struct dispatch *dispatch;
     struct admin *admin;
+    const char *http_hosts[4]; /* for admin_open */
     struct conn_set conns;
     struct heap heap;
     uint32_t conns_most; /* that leave it enough open files */
@@ -622,6 +623,9 @@ static bool server_ready(void *ctx, char *why, size_t size)
     (void)raftlog_leader_address(s->log, &leader);
     if (s->stopping) {
         snprintf(why, size, "stopping");
+    } else if (raftlog_is_halted(s->log) && s->config->auth) {
+        /* The failure's description names a queue, and /readyz needs no login. */
+        snprintf(why, size, "this node is %s: run 'holdfast cluster status'", status.state);
     } else if (raftlog_is_halted(s->log) && raftlog_failure(s->log, &failure)) {
         snprintf(why, size, "this node is %s: %s. %s", status.state, failure.description,
                  failure.advice);
@@ -846,7 +850,14 @@ static void server_token_metrics(struct server *s, struct op_buffer *out)
     }
 }
 
-static void server_metrics(void *ctx, struct op_buffer *out)
+static enum monitor_access server_access(void *ctx, struct slice token, bool is_local)
+{
+    const struct server *s = ctx;
+
+    return monitor_access_of(s->dispatch, token, is_local);
+}
+
+static void server_metrics(void *ctx, bool with_names, struct op_buffer *out)
 {
     struct server *s = ctx;
     struct machine *m = raftlog_machine(s->log);
@@ -856,7 +867,8 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     bool listed;
 
     arena_reset(&s->arena);
-    listed = m != NULL && machine_monitored(m, raftlog_now_ms(s->log), &s->arena, &queues);
+    listed = with_names && m != NULL &&
+             machine_monitored(m, raftlog_now_ms(s->log), &s->arena, &queues);
     for (uint32_t i = 0; i < queues.list.count; i++) {
         struct op_queue_info *q = &queues.list.queues[i];
 
@@ -874,8 +886,11 @@ static void server_metrics(void *ctx, struct op_buffer *out)
 
         metrics_retention(name, monitored_retention_ms(m, name), i == 0, out);
     }
-    dispatch_rejection_metrics(s->dispatch, out);
     metrics_members(status.members, status.member_count, out);
+    if (!with_names) {
+        return;
+    }
+    dispatch_rejection_metrics(s->dispatch, out);
     dispatch_push_metrics(s->dispatch, out);
     if (listed) {
         dispatch_consumer_metrics(s->dispatch, &queues.list, out);
@@ -905,6 +920,7 @@ static const struct metrics *server_counters(void *ctx)
 
 static const struct admin_calls server_admin_calls = {
     .ready = server_ready,
+    .access = server_access,
     .metrics = server_metrics,
     .status = server_status,
     .counters = server_counters,
@@ -944,7 +960,11 @@ static int server_bind(struct server *s)
     if (strcmp(s->config->http_listen, "off") == 0) {
         return HF_OK;
     }
-    if (admin_open(s->config->http_listen, &s->admin, why, sizeof why) != HF_OK) {
+    s->http_hosts[0] = s->config->http_listen;
+    s->http_hosts[1] = s->config->advertise;
+    s->http_hosts[2] = s->config->allow_host;
+    if (admin_open(s->config->http_listen, s->config->auth ? NULL : s->http_hosts, &s->admin,
+                   why, sizeof why) != HF_OK) {
         server_fail("listening for HTTP", why,
                     "free the port, choose another with http-listen, or "
                     "set http-listen = off");

@@ -6,7 +6,7 @@
 
 bool definitions_prepare(struct definitions *d, FILE *in)
 {
-    if (!source_read(&d->source, in)) {
+    if (!source_read(&d->source, in, d->values_max)) {
         json_array_append_new(d->problems,
                               json_pack("[i, o]", (int)d->source.error_line,
                                         json_string_nocheck(d->source.error)));

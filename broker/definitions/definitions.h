@@ -105,6 +105,7 @@ struct definitions {
     /* The file. */
     struct source source;
     const char *prefix; /* of the names that it covers; may be "" */
+    size_t values_max;  /* of its JSON; 0 = no limit */
     bool prune;
     bool force;
     enum on_dependents on_dependents; /* of users that lose access; 0 = no choice */

@@ -6,6 +6,7 @@
 #include "broker/definitions/source.h"
 
 #include "broker/base/text_input.h"
+#include "broker/message/json_count.h"
 #include "broker/message/json_memory.h"
 #include "proto/encoding.h"
 
@@ -134,7 +135,7 @@ static bool read_lines(struct source *s, FILE *in)
     return ok;
 }
 
-bool source_read(struct source *s, FILE *in)
+bool source_read(struct source *s, FILE *in, size_t values_max)
 {
     json_error_t error;
 
@@ -144,6 +145,14 @@ bool source_read(struct source *s, FILE *in)
     }
     if (strspn(text_of(s), SPACE) == s->text.len) {
         (void)snprintf(s->error, sizeof s->error, "the file is empty");
+        return false;
+    }
+    if (values_max != 0 &&
+        json_count_exceeds(slice_of(s->text.data, s->text.len), values_max)) {
+        (void)snprintf(
+            s->error, sizeof s->error,
+            "the file has more than %zu values: split it, or use 'holdfast apply'",
+            values_max);
         return false;
     }
     s->root = json_memory_load(text_of(s), s->text.len,

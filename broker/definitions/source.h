@@ -13,8 +13,9 @@ struct source {
     char error[320];
 };
 
-/* Read and parse a file. False: `error` says why. Call source_done in either case. */
-bool source_read(struct source *s, FILE *in);
+/* Read and parse a file. False: `error` says why. Call source_done in either case.
+ * `values_max` limits its JSON values; 0 is no limit. */
+bool source_read(struct source *s, FILE *in, size_t values_max);
 void source_done(struct source *s);
 
 /* The line of the member `key` of an object in the tree. If `key` is NULL or missing, the

@@ -1,6 +1,7 @@
 /* health.c: see health.h. */
 #include "broker/gateway/health.h"
 
+#include "broker/base/metrics_access.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/push/pusher.h"
@@ -151,7 +152,8 @@ void health_handle_grpc(struct gateway *g, struct grpc_call *call)
     }
 }
 
-static void answer_metrics(const struct gateway *g, struct http_request *request)
+static void answer_metrics(const struct gateway *g, struct http_request *request,
+                           bool with_names)
 {
     const struct http_counts http = http_counts(g->ports[PORT_HTTP].server);
     const struct gateway_gauges gauges = {
@@ -168,8 +170,71 @@ static void answer_metrics(const struct gateway *g, struct http_request *request
     struct op_buffer body = {0};
 
     gateway_metrics_text(&g->metrics, &gauges, &body);
-    pusher_metrics(g->pusher, &body);
+    if (with_names) {
+        pusher_metrics(g->pusher, &body);
+    }
     http_answer(request, 200, "text/plain; version=0.0.4", &body);
+}
+
+struct scrape {
+    const struct gateway *gateway;
+    struct http_request *request;
+    struct hf_client *client;
+};
+
+static void ask_for_token(struct http_request *request)
+{
+    http_add_header(request, "WWW-Authenticate", "Bearer");
+    http_answer_text(request, 401, METRICS_NEED_TOKEN);
+}
+
+/* If the cluster cannot check the token, Prometheus must still see that this gateway runs. It then
+ * gets only the metrics that name nothing. */
+static void on_scrape_checked(struct client_call *call, const struct hf_error *error,
+                              const struct op_reply *reply, struct client_answer *kept)
+{
+    const struct scrape *s = call->ctx;
+    const bool allowed =
+        error->status == HF_OK || error->status == HF_E_QUEUE_NOT_FOUND;
+
+    (void)reply;
+    (void)kept;
+    if (error->status == HF_E_ACCESS_DENIED) {
+        http_answer_text(s->request, 403, METRICS_NEED_PERMISSION);
+    } else if (error->status == HF_E_AUTH_FAILED ||
+               (!allowed && client_was_rejected(s->client))) {
+        ask_for_token(s->request);
+    } else {
+        answer_metrics(s->gateway, s->request, allowed);
+    }
+}
+
+/* The cluster checks the permission, by a request that needs it and changes nothing. */
+static void check_scrape(struct gateway *g, const char *token,
+                         struct http_request *request)
+{
+    struct hf_error error;
+    struct hf_client *client = logins_find(g->logins, token, &error);
+    const struct scrape wanted = {g, request, client};
+    struct scrape *s = arena_copy(&request->arena, &wanted, sizeof wanted);
+    struct client_call *call =
+        client != NULL && s != NULL ? client_call_new(OP_PEEK) : NULL;
+
+    if (client == NULL && error.status == HF_E_AUTH_FAILED) {
+        ask_for_token(request);
+        return;
+    }
+    if (call == NULL) {
+        answer_metrics(g, request, false);
+        return;
+    }
+    call->request.peek = (struct op_peek){
+        .queue = slice_text(METRICS_SCOPE), .state = MESSAGE_READY, .limit = 1};
+    call->read = true;
+    call->deadline_ms = client_now_ms() + READY_TIMEOUT_MS;
+    call->done = on_scrape_checked;
+    call->ctx = s;
+    client_begin(client, call);
 }
 
 bool health_claims(const struct http_request *request)
@@ -179,13 +244,15 @@ bool health_claims(const struct http_request *request)
            strcmp(request->path, "/metrics") == 0;
 }
 
-void health_handle(struct gateway *g, struct http_request *request)
+void health_handle(struct gateway *g, const char *token, struct http_request *request)
 {
     if (strcmp(request->path, "/healthz") == 0) {
         http_answer_text(request, 200, "alive");
-    } else if (strcmp(request->path, "/metrics") == 0) {
-        answer_metrics(g, request);
-    } else {
+    } else if (strcmp(request->path, "/readyz") == 0) {
         probe(g, answer_http, request);
+    } else if (g->options.auth) {
+        check_scrape(g, token, request);
+    } else {
+        answer_metrics(g, request, true);
     }
 }

@@ -1,5 +1,5 @@
 /* health.h: /healthz, /readyz and /metrics, for supervisors, load balancers and Prometheus.
- * They need no login. */
+ * With auth, only /metrics needs a login. */
 #ifndef HF_BROKER_GATEWAY_HEALTH_H
 #define HF_BROKER_GATEWAY_HEALTH_H
 
@@ -8,7 +8,8 @@
 #include "broker/gateway/net/http.h"
 
 bool health_claims(const struct http_request *request);
-void health_handle(struct gateway *g, struct http_request *request);
+/* `token` is the request's bearer token, or NULL. */
+void health_handle(struct gateway *g, const char *token, struct http_request *request);
 /* grpc.health.v1.Health/Check, with the result of /readyz. */
 void health_handle_grpc(struct gateway *g, struct grpc_call *call);
 

@@ -188,13 +188,6 @@ static void announce(const struct gateway *g)
              g->ports[PORT_BEANSTALK].server != NULL ? o->beanstalk_listen : "off",
              o->cluster,
              g->ports[PORT_REMOTING].server != NULL ? o->remoting_listen : "off");
-    if (o->auth && o->token[0] != '\0' && g->ports[PORT_BEANSTALK].server != NULL) {
-        log_line(LOG_WARN, "gateway",
-                 "beanstalkd clients do not log in, so anyone who can reach %s has the "
-                 "permissions of token-file in spite of --auth: set "
-                 "--beanstalk-listen off unless you use that port",
-                 o->beanstalk_listen);
-    }
     if (o->hints) {
         print_hints(g);
     }

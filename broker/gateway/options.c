@@ -2,6 +2,7 @@
 #include "broker/gateway/options.h"
 
 #include "broker/base/address.h"
+#include "broker/base/host_header.h"
 #include "broker/base/log.h"
 #include "broker/base/option.h"
 #include "broker/base/text_input.h"
@@ -176,7 +177,6 @@ static enum options_result read_flags(struct gateway_options *o, int argc, char 
         }
         o->drain_time_given |= strcmp(arg.row->name, "drain-time") == 0;
         o->grpc_listen_given |= strcmp(arg.row->name, "grpc-listen") == 0;
-        o->beanstalk_listen_given |= strcmp(arg.row->name, "beanstalk-listen") == 0;
     }
     return OPTIONS_RUN;
 }
@@ -215,6 +215,16 @@ static bool are_origins_safe(const struct gateway_options *o)
         return false;
     }
     return true;
+}
+
+static bool are_hosts_valid(const struct gateway_options *o)
+{
+    if (o->allow_host == NULL || host_header_list_is_valid(o->allow_host)) {
+        return true;
+    }
+    log_fatal("option allow-host", "an entry is not a host name",
+              HOST_HEADER_LIST_REMEDY);
+    return false;
 }
 
 static bool is_advertise_valid(const struct gateway_options *o)
@@ -368,7 +378,8 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
                    is_safe(o, o->remoting_listen) && is_advertise_valid(o) &&
                    read_vip_port(o) && read_delay_levels(o) && is_beanstalk_safe(o) &&
-                   are_origins_safe(o) && read_proxy(o) && read_proxy_login(o)
+                   are_origins_safe(o) && are_hosts_valid(o) && read_proxy(o) &&
+                   read_proxy_login(o)
                ? OPTIONS_RUN
                : OPTIONS_WRONG;
 }

@@ -10,8 +10,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define GRPC_LISTEN_USUAL      "127.0.0.1:8081"
-#define BEANSTALK_LISTEN_USUAL "127.0.0.1:11300"
+#define GRPC_LISTEN_USUAL "127.0.0.1:8081"
 
 #define OPTION_STRING_MAX 65535
 
@@ -57,9 +56,9 @@
       "ask for encryption and report it",                                              \
       .initial = "no")                                                                 \
     X(const char *, beanstalk_listen, "beanstalk-listen", ADDRESS,                     \
-      "address for beanstalkd clients, always without TLS; off disables it",           \
-      .placeholder = "HOST:PORT", .initial = BEANSTALK_LISTEN_USUAL,                   \
-      .may_be_off = true)                                                              \
+      "address for beanstalkd clients, which use no TLS and no login, and get the "    \
+      "permissions of token-file",                                                     \
+      .placeholder = "HOST:PORT", .initial = "off", .may_be_off = true)                \
     X(int64_t, client_timeout_ms, "client-timeout", MS,                                \
       "disconnect a client that does not read its responses or complete its request "  \
       "after this time (5s to 1h); an idle HTTP or RocketMQ connection gets a "        \
@@ -81,8 +80,8 @@
       "private key of tls-cert; must not be world-readable", .placeholder = "FILE",    \
       .low = 1, .high = OPTION_STRING_MAX)                                             \
     X(bool, auth, "auth", FLAG,                                                        \
-      "require a login on every port but beanstalk-listen, which has none; if the "    \
-      "nodes do not have auth set, all such requests are rejected",                    \
+      "require a login for everything but the health checks and beanstalk-listen; "    \
+      "if the nodes do not have auth set, all such requests are rejected",             \
       .initial = "no")                                                                 \
     X(const char *, token_file, "token-file", PATH,                                    \
       "file whose first line is the gateway's own token, used for requests without "   \
@@ -110,6 +109,10 @@
     X(bool, mns_signing_create, "mns-signing-create", FLAG,                            \
       "create these two files if they are missing when first needed; for development", \
       .initial = "no")                                                                 \
+    X(const char *, allow_host, "allow-host", TEXT,                                    \
+      "without auth, the names with a dot that clients may use for http-listen, "      \
+      "besides its own host and that of public-url",                                   \
+      .placeholder = "NAME,...", .low = 1, .high = OPTION_STRING_MAX)                  \
     X(const char *, allow_origin, "allow-origin", TEXT,                                \
       "let web pages of these origins call the HTTP API, SQS and MNS (CORS); * "       \
       "allows all, and needs auth",                                                    \
@@ -160,7 +163,7 @@ struct gateway_options {
     char key_secret[OPTION_SECRET_BYTES];  /* the same of key_secret_file */
     char push_secret[OPTION_SECRET_BYTES]; /* and of push_secret_file */
     char proxy_login_secret[OPTION_SECRET_BYTES];
-    bool drain_time_given, grpc_listen_given, beanstalk_listen_given;
+    bool drain_time_given, grpc_listen_given;
     struct delay_levels delay_levels; /* from remoting_delay_levels */
     uint16_t vip_port;                /* from remoting_vip_channel; 0 = none */
     struct proxy_config proxy;        /* from public_url and trusted_proxies */

@@ -142,8 +142,7 @@ static void count_request(void *ctx, unsigned code, bool waited, bool gone, uint
 static bool is_optional(const struct gateway_options *o, enum port_id port)
 {
     return (port != PORT_HTTP && o->optional_ports) ||
-           (port == PORT_GRPC && !o->grpc_listen_given) ||
-           (port == PORT_BEANSTALK && !o->beanstalk_listen_given);
+           (port == PORT_GRPC && !o->grpc_listen_given);
 }
 
 static bool add_vip_channel(struct port *port, const char *address)

@@ -1,6 +1,7 @@
 /* routes.c: see routes.h. */
 #include "broker/gateway/routes.h"
 
+#include "broker/base/host_header.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/api/api.h"
 #include "broker/gateway/doors/api/everyday.h"
@@ -16,14 +17,31 @@
 #include <string.h>
 #include <strings.h>
 
-/* From `Authorization: Bearer TOKEN` or a console session. NULL: there is none. */
-static const char *token_of(const struct gateway *g, struct http_request *request)
+/* From `Authorization: Bearer TOKEN`. NULL: there is none. */
+static const char *bearer_token_of(const struct http_request *request)
 {
     const char *header = http_header(request, "Authorization");
 
-    return header != NULL && strncasecmp(header, "Bearer ", 7) == 0
-               ? header + 7
-               : console_login(g->console, request);
+    return header != NULL && strncasecmp(header, "Bearer ", 7) == 0 ? header + 7 : NULL;
+}
+
+/* The same, or else that of a console session. */
+static const char *token_of(const struct gateway *g, struct http_request *request)
+{
+    const char *token = bearer_token_of(request);
+
+    return token != NULL ? token : console_login(g->console, request);
+}
+
+/* With auth, a page under a foreign name gains nothing, because it has no login. */
+static bool is_for_known_host(const struct gateway *g,
+                              const struct http_request *request)
+{
+    const struct gateway_options *o = &g->options;
+    const char *const names[] = {o->http_listen, o->proxy.host, o->allow_host, NULL};
+
+    return o->auth || (host_header_is_known(http_header(request, "Host"), names) &&
+                       host_header_is_known(request->public_host, names));
 }
 
 static bool is_allowed_origin(const struct gateway *g,
@@ -61,6 +79,11 @@ static void handle_mns(struct gateway *g, struct http_request *request)
         mns_handle(g->logins, g->options.key_secret, token_of(g, request), &endpoints,
                    request);
     }
+}
+
+static void handle_health(struct gateway *g, struct http_request *request)
+{
+    health_handle(g, bearer_token_of(request), request);
 }
 
 static bool claims_certificate(const struct http_request *request)
@@ -151,7 +174,7 @@ static const struct route {
     void (*handle)(struct gateway *g, struct http_request *request);
     /* Renders a rejection by the port itself. NULL: as the HTTP API does. */
     void (*reject)(struct http_request *request, const struct op_error *error);
-} routes[] = {{"health", DOOR_NONE, health_claims, health_handle, NULL},
+} routes[] = {{"health", DOOR_NONE, health_claims, handle_health, NULL},
               {"certificate", DOOR_NONE, claims_certificate, handle_certificate, NULL},
               {"mns", DOOR_mns, mns_claims, handle_mns, mns_reject},
               {"console", DOOR_NONE, console_claims, handle_console, NULL},
@@ -242,6 +265,11 @@ void routes_handle(void *ctx, struct http_request *request)
     struct gateway *g = ctx;
     const struct route *route;
 
+    if (!is_for_known_host(g, request)) {
+        reject(admit(g, request), request, 403, HF_E_ACCESS_DENIED,
+               HOST_HEADER_UNKNOWN);
+        return;
+    }
     if (http_cors_is_preflight(request)) {
         answer_preflight(g, request);
         return;
@@ -265,8 +293,11 @@ void routes_handle(void *ctx, struct http_request *request)
 void routes_reject(void *ctx, struct http_request *request, unsigned code,
                    const char *why)
 {
-    reject(admit(ctx, request), request, code,
-           code == 429 ? HF_E_RATE_LIMITED : HF_E_TOO_LARGE, why);
+    const int status = code == 429   ? HF_E_RATE_LIMITED
+                       : code == 400 ? HF_E_INVALID_ARGUMENT
+                                     : HF_E_TOO_LARGE;
+
+    reject(admit(ctx, request), request, code, status, why);
 }
 
 void routes_answered(void *ctx, const struct http_request *request, unsigned code,

@@ -1,4 +1,4 @@
-# Generated from the chart by deploy/kubernetes/generate (3089492551). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (2246273007). See README.md.
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,6 +1,6 @@
-# Generated from the chart by deploy/kubernetes/generate (1430049993). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (2011683422). See README.md.
 ---
-# Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
+# Port 7402 has no TLS, so only Prometheus may reach it. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: "holdfast"}
@@ -263,17 +263,18 @@ spec:
             - --key-secret-file=/etc/holdfast/key-secret
             - --http-listen=[::]:7480
             - --grpc-listen=off
-            - --beanstalk-listen=off
             - --auth
-            - --allow-insecure
+            - --tls-cert=/etc/gateway-tls/tls.crt
+            - --tls-key=/etc/gateway-tls/tls.key
             - --drain-time=10s # The Service still sends requests for a moment after SIGTERM.
           ports: [{name: http, containerPort: 7480}]
-          readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTP}, periodSeconds: 2, timeoutSeconds: 2}
-          livenessProbe: {httpGet: {path: /healthz, port: http, scheme: HTTP}, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 2}
+          livenessProbe: {httpGet: {path: /healthz, port: http, scheme: HTTPS}, failureThreshold: 6}
           resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":"250m","memory":"256Mi"}}
           volumeMounts:
             - {name: login, mountPath: /run/holdfast, readOnly: true}
             - {name: keys, mountPath: /etc/holdfast, readOnly: true}
+            - {name: tls, mountPath: /etc/gateway-tls, readOnly: true}
       volumes:
         - name: credentials
           projected:
@@ -291,6 +292,7 @@ spec:
                   name: "holdfast"
                   items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}]
                   optional: true
+        - {name: tls, secret: {secretName: holdfast-gateway, defaultMode: 0440}}
 ---
 # The CLI with all permissions, the backups and the archive. This pod also starts while the cluster is down.
 apiVersion: apps/v1
@@ -330,10 +332,21 @@ spec:
             - {name: archive, mountPath: /srv}
             - {name: backups, mountPath: /backups}
             - {name: tmp, mountPath: /tmp}
+            - {name: metrics, mountPath: /etc/metrics, readOnly: true}
           command: [/bin/sh, -c]
           args:
             - |
               trap exit TERM
+              allow_metrics() {
+                # Let the token in the file $1 read the metrics. Its Secret may be created later, and the cluster may be down.
+                until
+                  [ -s "$1" ] &&
+                    { holdfast user show prometheus || holdfast user create prometheus --no-password; } &&
+                    holdfast user grant prometheus _metrics view &&
+                    holdfast user token prometheus chart --new-token-file "$1"
+                do sleep 2; done
+              }
+              allow_metrics /etc/metrics/token &
               while sleep 1h; do [ ! -d /srv/archive ] || holdfast archive verify /srv/archive; sleep 23h; done &
               wait
         - name: archiver
@@ -360,6 +373,7 @@ spec:
               - secret: {name: "holdfast"}
         - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}
         - {name: tmp, emptyDir: {}}
+        - {name: metrics, secret: {secretName: holdfast-metrics, defaultMode: 0440, optional: true}}
   volumeClaimTemplates:
     - metadata: {name: archive}
       spec:

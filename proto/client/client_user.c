@@ -95,14 +95,23 @@ static struct slice text_or_none(const char *text)
 
 /* ---- users ---- */
 
+#define PASSWORD_CHARACTERS_MIN 12u /* as in the console's secrets.js */
+
 int hf_user_set(struct hf_client *c, const char *user, const char *password,
                 int disabled, int *existed, struct hf_error *error)
 {
     struct scram_keys keys;
     struct client_call *call;
     struct op_reply reply;
-    int rc = client_call_about(OP_USER_SET, user, &call, error);
+    int rc;
 
+    /* A node sees only the verifier, so it cannot check this. */
+    if (password != NULL && encoding_utf8_count(slice_text(password)) < PASSWORD_CHARACTERS_MIN) {
+        return client_error(error, HF_E_INVALID_ARGUMENT,
+                            "the password is too short: use at least %u characters",
+                            PASSWORD_CHARACTERS_MIN);
+    }
+    rc = client_call_about(OP_USER_SET, user, &call, error);
     if (rc != HF_OK) {
         return rc;
     }

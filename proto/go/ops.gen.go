@@ -488,7 +488,7 @@ func (o Ops) PushControl(ctx context.Context, request wire.PushControlRequest) (
 }
 
 // PushList: List push targets. They are ordered by queue, and returned in pages. The list includes only queues
-// that the caller may view. Without receive, a URL lacks its query.
+// that the caller may view. Without receive, a URL has /... instead of its path and query.
 func (o Ops) PushList(ctx context.Context, request wire.PushListRequest) (*wire.PushListReply, error) {
 	return ask[wire.PushListReply](ctx, o.client, &request)
 }

@@ -12,7 +12,7 @@ import threading
 import time
 import urllib.request
 
-from support import PATIENCE, ROOT, until
+from support import PATIENCE, ROOT, authorization, until
 
 RULES = ROOT / "deploy/monitoring/alerts.yml"
 NAMES = "|".join(set(re.findall(r"holdfast_\w+", RULES.read_text())))
@@ -53,7 +53,7 @@ class Round:
 def scrape(url: str, job: str) -> dict[str, float]:
     target = f'job="{job}",instance="{url.split("//")[1]}"'
     try:
-        with OPENER.open(f"{url}/metrics", timeout=10) as response:
+        with OPENER.open(urllib.request.Request(f"{url}/metrics", headers=authorization()), timeout=10) as response:
             text = response.read().decode()
     except (OSError, http.client.HTTPException):
         return {f"up{{{target}}}": 0}

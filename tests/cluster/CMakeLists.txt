@@ -159,6 +159,7 @@ add_cluster_test(console_proxy_login "${CMAKE_SOURCE_DIR}/tests/doors/console/pr
 add_cluster_test(console_oauth2_proxy "${CMAKE_SOURCE_DIR}/tests/doors/console/company_login.sh" slow)
 add_cluster_test(lockout ${CMAKE_SOURCE_DIR}/tests/doors/console/lockout.sh slow)
 add_cluster_test(http_forgery ${CMAKE_SOURCE_DIR}/tests/doors/api/forgery.py)
+add_cluster_test(strangers ${CMAKE_SOURCE_DIR}/tests/doors/strangers.sh unsanitized)
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh)
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh)

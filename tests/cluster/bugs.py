@@ -227,6 +227,7 @@ class Halted(Case):
             self.assertNotIn("orders", done.stdout + done.stderr)
         self.assertIn("AccessDenied", done.stderr)
         self.assertTrue(cluster.nodes[0].is_halted())
+        self.assertEqual(cluster.nodes[0].get("/readyz"), (503, "this node is halted: run 'holdfast cluster status'\n"))
         self.assertIn('freezes queue "orders"', cli("cluster status", env=logins["boss"]).stdout)
         tool("cluster recover", env=logins["boss"])
 

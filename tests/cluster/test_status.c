@@ -379,6 +379,7 @@ static void log_in_with(const char *file)
 /* One that every node knows which has the state, and no other. */
 static void user_logs_in(struct cluster *c)
 {
+    static char token[256];
     char line[2048];
     struct run r;
 
@@ -389,6 +390,8 @@ static void user_logs_in(struct cluster *c)
     run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     write_token(user_file, r.out);
+    (void)snprintf(token, sizeof token, "%.*s", (int)strcspn(r.out, "\n"), r.out);
+    probe_set_token(token); /* The nodes' root tokens will differ. */
     run_done(&r);
     log_in_with(user_file);
 }
@@ -664,6 +667,7 @@ static void with_logins(void **state)
     (void)unlink(other_file);
     (void)unlink(user_file);
     wire_set_token(NULL);
+    probe_set_token(NULL);
 }
 
 /* ---- five nodes ---- */

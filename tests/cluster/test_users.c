@@ -28,7 +28,7 @@ static int group_setup(void **state)
     const struct cluster_options options = {.flags = flags};
 
     write_file(root_file, root_token);
-    write_file(password_file, "secret\n");
+    write_file(password_file, "secret phrase\n");
     wire_set_token(root_token);
     *state = cluster_start(&options);
     return 0;
@@ -98,12 +98,12 @@ static void who_does_not_log_in_gets_one_sentence(void **state)
     expect(c, 1, "requires a login", "queue create q1");
     as_user("eve", "wrong");
     expect(c, 1, "wrong password", "queue create q1");
-    as_user("nobody", "secret");
+    as_user("nobody", "secret phrase");
     expect(c, 1, "wrong password", "queue create q1");
     setenv("HOLDFAST_TOKEN", "this-is-no-token-0", 1);
     unsetenv("HOLDFAST_USER");
     expect(c, 1, "unknown, expired or revoked", "queue create q1");
-    as_user("eve", "secret");
+    as_user("eve", "secret phrase");
     expect(c, 1, "no permission to manage on q1", "queue create q1");
     expect(c, 1, "no permission on any queue or topic", "queue list");
     as_root();
@@ -118,11 +118,11 @@ static void rights_are_taken_and_given_at_once(void **state)
     make_user(c, "ann");
     expect(c, 0, "", "queue create jobs");
     expect(c, 0, "", "queue create jobs/eu");
-    as_user("ann", "secret");
+    as_user("ann", "secret phrase");
     expect(c, 1, "no permission to send on jobs", "send jobs hello");
     as_root();
     expect(c, 0, "may send on jobs", "user grant ann jobs send");
-    as_user("ann", "secret");
+    as_user("ann", "secret phrase");
     expect(c, 0, "", "send jobs hello");
     expect(c, 1, "no permission to receive on jobs", "receive jobs");
     expect(c, 1, "no permission to send on jobs/eu", "send jobs/eu hello");
@@ -130,14 +130,14 @@ static void rights_are_taken_and_given_at_once(void **state)
     expect(c, 1, "no permission to cluster", "user grant ann * all");
     as_root();
     expect(c, 0, "may send receive on jobs*", "user grant ann jobs* send receive");
-    as_user("ann", "secret");
+    as_user("ann", "secret phrase");
     expect(c, 0, "hello", "receive jobs --ack");
     expect(c, 0, "jobs/eu", "queue list jobs");
     expect(c, 0, "may send receive on jobs*", "user show ann");
     as_root();
     expect(c, 0, "", "user revoke ann jobs*");
     expect(c, 0, "", "user revoke ann jobs");
-    as_user("ann", "secret");
+    as_user("ann", "secret phrase");
     expect(c, 1, "no permission to send on jobs", "send jobs hello");
     cluster_agree(c);
 }
@@ -176,18 +176,18 @@ static void one_changes_the_own_password(void **state)
 
     make_user(c, "pat");
     expect(c, 0, "", "user grant pat pats send manage");
-    write_file(password_file, "another\n");
-    as_user("pat", "secret");
+    write_file(password_file, "another phrase\n");
+    as_user("pat", "secret phrase");
     snprintf(line, sizeof line, "user password pat --new-password-file %s",
              password_file);
     expect(c, 0, "new password", line);
     expect(c, 1, "wrong password", "queue create pats");
-    as_user("pat", "another");
+    as_user("pat", "another phrase");
     expect(c, 0, "", "queue create pats");
     snprintf(line, sizeof line, "user password ann --new-password-file %s",
              password_file);
     expect(c, 1, "no permission to cluster", line);
-    write_file(password_file, "secret\n");
+    write_file(password_file, "secret phrase\n");
     cluster_agree(c);
 }
 
@@ -242,7 +242,7 @@ static void a_user_has_its_own_limit_of_connections(void **state)
     int leader = cluster_leader(c, PATIENCE_MS);
 
     make_user(c, "lim");
-    as_user("lim", "secret");
+    as_user("lim", "secret phrase");
     expect(c, 1, "no permission to cluster", "user limit lim --connections 9");
     as_root();
     expect(c, 0, "limited", "user limit lim --connections 1");
@@ -273,7 +273,7 @@ static void policies_are_for_administrators(void **state)
     expect(c, 0, "has its policy", "policy set * --max-queues 900");
     expect(c, 0, "* --max-queues 900\np/* lease=7m --max-queues 1\n", "policy list");
     expect(c, 0, "900", "policy list --json");
-    as_user("polly", "secret");
+    as_user("polly", "secret phrase");
     expect(c, 0, "created", "queue create p/1");
     expect(c, 0, " 7m", "queue show p/1");
     expect(c, 1, "the policy for p/* allows 1", "queue create p/2");
@@ -298,7 +298,7 @@ static void connections_are_for_administrators(void **state)
     make_user(c, "carl");
     expect(c, 0, "", "user grant carl * send receive manage");
     cluster_agree(c); /* each node judges by itself */
-    as_user("carl", "secret");
+    as_user("carl", "secret phrase");
     expect(c, 1, "no permission to cluster", "connection list");
     expect(c, 1, "no permission to cluster", "connection close 1.1");
     as_root();
@@ -314,7 +314,7 @@ static void users_survive(void **state)
     make_user(c, "sam");
     expect(c, 0, "", "user grant sam sams manage send");
     node_kill(c, cluster_leader(c, PATIENCE_MS));
-    as_user("sam", "secret");
+    as_user("sam", "secret phrase");
     expect(c, 0, "", "queue create sams");
     for (int i = 1; i <= 3; i++) {
         if (c->node[i].pid != 0) {
@@ -327,11 +327,11 @@ static void users_survive(void **state)
     expect(c, 0, "", "send sams x");
     as_root();
     expect(c, 0, "", "user disable sam");
-    as_user("sam", "secret");
+    as_user("sam", "secret phrase");
     expect(c, 1, "wrong password", "send sams x");
     as_root();
     expect(c, 0, "", "user enable sam");
-    as_user("sam", "secret");
+    as_user("sam", "secret phrase");
     expect(c, 0, "", "send sams x");
     cluster_agree(c);
 }
@@ -378,10 +378,10 @@ static void a_slow_client_learns_why_its_login_fails(void **state)
 
     make_user(c, "slow");
     derivation_ms = FINDER_HELLO_MS + 1;
-    assert_int_equal(ping_as(c, "slow", "secret"), HF_OK);
+    assert_int_equal(ping_as(c, "slow", "secret phrase"), HF_OK);
     assert_int_equal(ping_as(c, "slow", "wrong"), HF_E_AUTH_FAILED);
     /* Each node invents its own salt for an unknown user, so each causes a derivation. */
-    assert_int_equal(ping_as(c, "unknown", "secret"), HF_E_AUTH_FAILED);
+    assert_int_equal(ping_as(c, "unknown", "secret phrase"), HF_E_AUTH_FAILED);
     derivation_ms = 0;
 }
 
@@ -411,7 +411,7 @@ static void administrators_leave_a_trace(void **state)
         node_log_contains(c, leader, "op=USER_SET target=ann change=disabled result=OK"));
     expect(c, 1, "", "cluster remove 77");
     assert_true(node_log_contains(c, leader, "op=MEMBER_REMOVE target=77 result="));
-    as_user("ann", "secret");
+    as_user("ann", "secret phrase");
     expect(c, 1, "no permission to manage", "queue delete traced");
     assert_true(node_log_contains(
         c, leader, "op=QUEUE_DELETE target=traced result=AccessDenied"));

@@ -135,10 +135,10 @@ class Signatures(unittest.TestCase):
         self.rejected(request, "SignatureDoesNotMatch")
 
     def test_the_error_names_the_host(self):
-        request = sign(host="queues.example.org:8443")
+        request = sign(host="other-gateway:8443")
         self.accepted(request)
-        request.host = "queues.example.org"
-        self.rejected(request, "SignatureDoesNotMatch", "Host", "queues.example.org")
+        request.host = "other-gateway"
+        self.rejected(request, "SignatureDoesNotMatch", "Host", "other-gateway")
 
     def test_the_public_url_is_signed_whatever_a_proxy_makes_of_it(self):
         options = "--key-secret-file", os.environ["KEYS"], "--drain-time", "0"

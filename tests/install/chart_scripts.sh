@@ -25,7 +25,8 @@ new_cluster()
     rm -rf volume log && mkdir volume
     env -C volume sh -e "$scripts/prepare.sh"
     env -C volume sh -e "$scripts/node.sh" --listen "$HOLDFAST_CLUSTER" --peer-listen "$net.1:$((port + 1))" \
-        --peers "1@$net.1:$((port + 1))" --http-listen off --auth yes --root-token-file "$work/root-token" 2>log &
+        --peers "1@$net.1:$((port + 1))" --http-listen "$net.1:$((port + 2))" \
+        --auth yes --root-token-file "$work/root-token" 2>log &
     node=$!
     wait_started $node 'the node' grep -q 'will not bootstrap' log
     rm volume/data.member
@@ -61,6 +62,12 @@ holdfast --token-file first queue list
 { ! holdfast user token holdfast-gateway weak --new-token-file - <<<short 2>&1; } | grep '32 to 128'
 sh -e "$scripts/test.sh" 1
 { ! sh -e "$scripts/test.sh" 3; } | grep 'the number of voters is 1'
+
+# Prometheus's token reads the metrics and no message, also after the admin pod has restarted.
+openssl rand -hex 32 >metrics-token
+for _ in 1 2; do sh "$scripts/metrics.sh" metrics-token; done
+curl -fsS -H "Authorization: Bearer $(<metrics-token)" "http://$net.1:$((port + 2))/metrics" | grep -c 'queue="mail"'
+{ ! holdfast --token-file metrics-token peek mail 2>&1; } | grep 'no permission'
 
 # No member may lose its pod. If no node answers, no pod may go.
 current_nodes=3 sh -e "$scripts/members.sh" 1

@@ -41,10 +41,19 @@ rejected 'nodes: {size: 20GB}' /nodes/size
 rejected 'bootstrap: "false"' /bootstrap
 rejected 'podLabels: {app: mine}' "'app'"
 
-rejected 'gateway: {serviceType: LoadBalancer}' 'without TLS'
-gives 'gateway: {serviceType: LoadBalancer, args: [--tls-cert=/etc/gateway/tls.crt]}' 'scheme: HTTPS'
+# The gateways serve HTTPS unless the values say otherwise, and Prometheus gets their CA and a token.
+gives 'monitoring: {podMonitor: true}' 'scheme: HTTPS' --tls-cert=/etc/gateway-tls/tls.crt 'serverName: holdfast-gateway'
+[ "$(grep -c -e '- --allow-insecure' "$work/output")" = 0 ]
+[ "$(grep -c 'credentials: {name: holdfast-metrics, key: token}' "$work/output")" = 2 ]
+for file in ca.crt tls.crt; do
+    grep '^data: {ca.crt' "$work/output" | grep -oP "$file: \K[^,}]+" | base64 -d >"$work/$file"
+done
+openssl verify -x509_strict -CAfile "$work/ca.crt" -verify_hostname holdfast-gateway.default.svc "$work/tls.crt"
+gives 'gateway: {args: [--tls-cert=/etc/gateway/tls.crt]}' 'scheme: HTTPS'
+[ "$(grep -c gateway-tls "$work/output")" = 0 ]
 gives 'gateway: {serviceType: LoadBalancer, args: [--allow-insecure], serviceAnnotations: {internal: true}}' \
-    '{"internal":"true"}'
+    '{"internal":"true"}' 'scheme: HTTP}'
+[ "$(grep -c gateway-tls "$work/output")" = 0 ]
 
 # Every pod gets the values that are for all pods.
 gives '{podLabels: {a: 1}, podAnnotations: {b: 2}, priorityClassName: high, definitions: {queues: [{name: q}]}}'

@@ -33,7 +33,7 @@ run_gateway()
     local scheme=http
     [[ $1 != *--tls-cert* ]] || scheme=https
     eval "exec $(sed -E "s/ --(cluster|http-listen) [^ ]+//g; s/ &$//; s|/etc/holdfast/||g" <<<"$1") \
-        --http-listen 127.0.0.1:$port --grpc-listen off --beanstalk-listen off" &
+        --http-listen 127.0.0.1:$port --grpc-listen off" &
     gateway=$!
     wait_started $gateway "$1" curl -fsS --cacert gateway.crt -o /dev/null "$scheme://127.0.0.1:$port/readyz"
     kill -INT $gateway

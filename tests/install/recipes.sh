@@ -36,7 +36,8 @@ lines=$(sed -n '/^## By hand/,/^## /s/^    //p' "$home/deploy/README.md" |
     grep -E 'openssl|install -|--check-config')
 grep -v -- --check-config <<<"$lines" | run_lines "deploy/README.md"
 use_scratch
-grep -- --check-config <<<"$lines" | run_lines "deploy/README.md"
+! "$build/holdfastd" --config "$etc/holdfastd.conf" --check-config >out 2>&1 && grep -q 'set tls-cert' out ||
+    die "without TLS: $(cat out)"
 
 tls=$(sed '/^## /q' "$home/docs/operations/tls.md")
 {
@@ -45,7 +46,7 @@ tls=$(sed '/^## /q' "$home/docs/operations/tls.md")
 } | run_lines "docs/operations/tls.md"
 sed -n '/^```$/,/^```$/p' <<<"$tls" | grep '^[a-z-]* = ' >>"$etc/holdfastd.conf"
 use_scratch
-"$build/holdfastd" --config "$etc/holdfastd.conf" --check-config >out 2>&1 || die "with TLS: $(cat out)"
+grep -- --check-config <<<"$lines" | run_lines "deploy/README.md"
 
 while read -r file; do
     mode=$(stat -c %A "$file")

@@ -36,7 +36,7 @@ for i in 1 2 3; do
     mkdir -p $i/data-member
     # One loopback and one file system for three.
     sed -i -e "s/^http-listen.*/http-listen = $net.$i:7402/" -e "s|$work/1/|$work/$i/|" $i/etc/holdfastd.conf
-    holdfastd --config $i/etc/holdfastd.conf --allow-insecure >$i/log 2>&1 &
+    holdfastd --config $i/etc/holdfastd.conf >$i/log 2>&1 &
     pids+=($!)
 done
 until curl -fsS http://"$net".1:7402/readyz >/dev/null 2>&1; do
@@ -48,6 +48,14 @@ while IFS= read -r line; do
     eval "${line/user create ann/user create ann --no-password}" >/dev/null || fail "refused: $line"
 done < <(grep -E '^  (\.|holdfast) ' said)
 holdfast user list | grep -q ann || fail 'there is no first user'
+
+on 1 "$setup" prometheus >/dev/null
+[ "$(stat -c %a holdfast.token)" = 600 ] || fail "others can read Prometheus's token"
+! curl -fs "http://$net.1:7402/metrics" >/dev/null || fail 'the metrics need no token'
+until curl -fs -H "Authorization: Bearer $(<holdfast.token)" "http://$net.1:7402/metrics" >/dev/null; do
+    [ $SECONDS -lt "$HOLDFAST_PATIENCE" ] || fail "Prometheus's token is rejected"
+    sleep 0.05
+done
 
 mkdir 1/backups
 touch 1/backups/{0-mine,zz-mine}

@@ -11,10 +11,11 @@ import tempfile
 import threading
 import time
 import urllib.error
+import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from support import BUILD, OPENER, PATIENCE, ROOT, TIMING, Gateway, until
+from support import BUILD, OPENER, PATIENCE, ROOT, TIMING, Gateway, authorization, until
 
 BUGGY = BUILD / "holdfastd_buggy"
 CORRECTED = BUILD / "holdfastd"
@@ -79,7 +80,8 @@ class Node:
     def get(self, path: str) -> tuple[int, str]:
         """The status is 0 if the node does not listen."""
         try:
-            with OPENER.open(f"http://{self.http_address}{path}", timeout=PATIENCE) as response:
+            request = urllib.request.Request(f"http://{self.http_address}{path}", headers=authorization())
+            with OPENER.open(request, timeout=PATIENCE) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             with error:

@@ -428,11 +428,18 @@ bool probe_closed(int fd, int timeout_ms)
     }
 }
 
+static const char *http_token;
+
+void probe_set_token(const char *token)
+{
+    http_token = token;
+}
+
 int probe_http(uint16_t port, const char *path, char *body, size_t size)
 {
     int fd = probe_connect(port);
     struct timeval limit = {.tv_sec = PATIENCE_MS / 1000};
-    char request[256];
+    char request[512];
     char *answer = NULL, *text;
     size_t len = 0;
     ssize_t n;
@@ -445,8 +452,10 @@ int probe_http(uint16_t port, const char *path, char *body, size_t size)
         return 0;
     }
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    snprintf(request, sizeof request, "GET %s HTTP/1.0\r\nHost: localhost\r\n\r\n",
-             path);
+    snprintf(request, sizeof request,
+             "GET %s HTTP/1.0\r\nHost: localhost\r\n%s%s%s\r\n", path,
+             http_token != NULL ? "Authorization: Bearer " : "",
+             http_token != NULL ? http_token : "", http_token != NULL ? "\r\n" : "");
     if (!probe_write(fd, request, strlen(request))) {
         close(fd);
         return 0;

@@ -79,6 +79,8 @@ bool probe_alive(pid_t pid);
 /* GET on loopback. Returns the HTTP status, 0 when there was no answer; the body is
  * cut to size - 1. */
 int probe_http(uint16_t port, const char *path, char *body, size_t size);
+/* The token that probe_http sends from now on; NULL = none. It is borrowed. */
+void probe_set_token(const char *token);
 /* The value of a metric line that begins with `name` followed by a blank or '{' and
  * containing `label` ("" = any); -1 when there is none. Several matching lines are
  * added up. */

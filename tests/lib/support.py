@@ -78,11 +78,23 @@ def rows(*words):
     return [json.loads(line) for line in cli(*words, "--json").splitlines()]
 
 
+def authorization():
+    """The header with the token in HOLDFAST_TOKEN, if there is one."""
+    token = os.environ.get("HOLDFAST_TOKEN", "").strip()
+    return {"Authorization": f"Bearer {token}"} if token else {}
+
+
+def scrape(address):
+    """The metrics at this HTTP address."""
+    request = urllib.request.Request(f"http://{address}/metrics", headers=authorization())
+    with OPENER.open(request, timeout=PATIENCE) as response:
+        return response.read().decode()
+
+
 def metrics_of(node):
     """`node` is the client address. A node's HTTP port is two above its client port."""
     port = int(node.rsplit(":", 1)[1]) + 2
-    with OPENER.open(f"http://127.0.0.1:{port}/metrics", timeout=PATIENCE) as response:
-        return response.read().decode()
+    return scrape(f"127.0.0.1:{port}")
 
 
 def node_metrics():
@@ -148,7 +160,7 @@ class Gateway:
         return finish(self.begin(*arguments, **keywords))
 
     def metric(self, name):
-        lines = self.request("GET", "/metrics").text.splitlines()
+        lines = self.request("GET", "/metrics", None, authorization()).text.splitlines()
         return next(int(line.split()[1]) for line in lines if line.startswith(f"holdfast_gateway_{name} "))
 
 

@@ -6,6 +6,7 @@
  * only while it has work in hand, or for a moment after one that the next may follow. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "broker/daemon/inspect/explain_words.h"
+#include "broker/daemon/request/hidden_urls.h"
 #include "proto/push_settings.h"
 #include "proto/tag_filter.h"
 
@@ -176,17 +177,23 @@ static void hide_other_queue(struct machine *m, struct slice viewer,
     }
 }
 
-static int find_push_target(struct dispatch *d, struct survey *v)
+static int find_push_target(struct dispatch *d, const struct dispatch_session *s,
+                            struct survey *v)
 {
     const struct op_push_list op = {.queue = v->op->queue, .limit = 1};
     struct op_reply reply = {.op = OP_PUSH_LIST};
+    int rc;
 
     machine_push_list(v->machine, &op, v->now_ms, &d->arena, &reply);
     if (reply.error.status != HF_OK || reply.push_list.count == 0) {
         return reply.error.status == HF_E_MEMORY_LOW ? HF_E_MEMORY_LOW : HF_OK;
     }
     v->found.push = reply.push_list.targets;
-    return push_reports_add(d, &op, &reply.push_list);
+    rc = push_reports_add(d, &op, &reply.push_list);
+    return rc == HF_OK && gate_viewer(d, s).data != NULL
+               ? hidden_urls_shorten(&s->auth, v->machine, OP_PUSH_LIST, &d->arena,
+                                     &reply)
+               : rc;
 }
 
 /* Nothing in the state blocks the message or the first message of its group, so look for the
@@ -322,7 +329,7 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
         v.found.count > 0 ? MIN(v.found.unserved_count, LIMIT_UNSERVED_TAGS) : 0;
     name_holder(&v, viewer);
     if (e.reason == EXPLAIN_READY || e.other.state == MESSAGE_READY) {
-        reply->error.status = find_push_target(d, &v);
+        reply->error.status = find_push_target(d, s, &v);
         blame_consumers(&e, &v.found);
     }
     if (reply->error.status == HF_OK) {

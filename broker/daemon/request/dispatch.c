@@ -88,6 +88,7 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
     d->watches_turn.go_on = check_watches;
     share_init(&d->share, monotonic_us);
     turn_init(&d->turn, uv_hrtime);
+    d->guesses.is_lenient = true;
     arena_init(&d->arena, DISPATCH_ARENA_BYTES);
     *out = d;
     return HF_OK;

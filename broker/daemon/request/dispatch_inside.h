@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
 #define HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
 
+#include "broker/base/throttle.h"
 #include "broker/daemon/inspect/inspect.h"
 #include "broker/daemon/request/attempts.h"
 #include "broker/daemon/request/audit.h"
@@ -77,6 +78,7 @@ struct dispatch {
     struct arena arena;       /* of the request at hand */
     struct op_buffer scratch; /* fields encoded anew */
     struct auth_rules rules;
+    struct throttle guesses; /* of passwords */
     struct quota addresses;
     struct quota users;
     const char *trusted_gateways; /* may be NULL */

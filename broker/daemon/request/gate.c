@@ -132,6 +132,38 @@ static void count_failed_login(struct dispatch *d, const struct auth *a)
     }
 }
 
+/* Check a password, unless its address has guessed too often. Tokens are too long to be guessed, and
+ * a trusted gateway slows down each of its clients by itself. */
+static int check_password(struct dispatch *d, struct dispatch_session *s,
+                          const struct op_auth_continue *op, int64_t now_ms,
+                          struct op_reply *reply)
+{
+    struct machine *m = raftlog_machine(d->log);
+    char host[sizeof s->peer];
+    struct throttle_key key;
+    uint16_t port;
+    int64_t wait_ms;
+    int rc;
+
+    if (s->auth.exchange == NULL || is_trusted_gateway(d, s) ||
+        !host_port_split(s->peer, 0, host, sizeof host, &port)) {
+        return auth_continue(&s->auth, m, op, &d->arena, reply);
+    }
+    key = throttle_key(host, s->auth.exchange->user);
+    wait_ms = throttle_wait_ms(&d->guesses, key, now_ms);
+    if (wait_ms > 0) {
+        memcpy(s->auth.user, s->auth.exchange->user, sizeof s->auth.user); /* for the audit log */
+        reply->error.retry_after_ms = wait_ms;
+        return refuse_login(s, reply, "password",
+                            "too many wrong passwords from your address: try again in a few seconds");
+    }
+    rc = auth_continue(&s->auth, m, op, &d->arena, reply);
+    if (rc == HF_E_AUTH_FAILED) {
+        throttle_add(&d->guesses, key, 1, now_ms);
+    }
+    return rc;
+}
+
 static int login(struct dispatch *d, struct dispatch_session *s,
                  const struct op_request *request, uint64_t start_ns)
 {
@@ -151,7 +183,7 @@ static int login(struct dispatch *d, struct dispatch_session *s,
         rc = auth_start(&d->rules, &s->auth, m, &request->auth_start, &d->arena, &reply);
         break;
     case OP_AUTH_CONTINUE:
-        rc = auth_continue(&s->auth, m, &request->auth_continue, &d->arena, &reply);
+        rc = check_password(d, s, &request->auth_continue, (int64_t)(start_ns / 1000000), &reply);
         break;
     default:
         rc = auth_token(&d->rules, &s->auth, m, &request->auth_token, s->private,

@@ -2,7 +2,7 @@
  * follows it, by any node for who asked for stale data. */
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/dispatch_inside.h"
-#include "broker/daemon/request/hidden_queries.h"
+#include "broker/daemon/request/hidden_urls.h"
 #include "raftlog/machine/frozen/activity.h"
 
 #include <stdlib.h>
@@ -46,8 +46,8 @@ static void read_or_take(struct dispatch *d, struct dispatch_session *s,
         reply->error.status = push_reports_add(d, &request->push_list, &reply->push_list);
     }
     if (reply->error.status == HF_OK && gate_viewer(d, s).data != NULL) {
-        reply->error.status = hidden_queries_remove(&s->auth, raftlog_machine(d->log),
-                                                    request->op, &d->arena, reply);
+        reply->error.status = hidden_urls_shorten(&s->auth, raftlog_machine(d->log),
+                                                  request->op, &d->arena, reply);
     }
     reply->id = request->id;
     reply->op = request->op;

@@ -1,10 +1,10 @@
 /* json_read.h: parse JSON that a client sent, with a limit on the size of the tree.
  *
- * jansson needs up to 230 bytes for a value that takes 3 bytes of text, and a request is
- * parsed before its login is checked. So the values are counted first. */
+ * A request is parsed before its login is checked, so the values are counted first. */
 #ifndef HF_BROKER_GATEWAY_CODEC_JSON_READ_H
 #define HF_BROKER_GATEWAY_CODEC_JSON_READ_H
 
+#include "broker/message/json_count.h"
 #include "broker/message/json_memory.h"
 #include "proto/slice.h"
 
@@ -18,8 +18,5 @@
  * and fills *error, which may be NULL. For a text with more than JSON_VALUES_MAX values,
  * error->line is -1. */
 json_t *json_read(struct slice text, size_t flags, json_error_t *error);
-
-/* The index of the quote that closes the string opened at `at`, or text.len. */
-size_t json_string_end(struct slice text, size_t at);
 
 #endif

@@ -61,8 +61,8 @@ struct http_config {
     const struct proxy_config *proxy;
     /* Answer now or later, exactly once. */
     void (*handle)(void *ctx, struct http_request *request);
-    /* Instead of `handle`: the body (413) or the headers (431) are too large, or the port is
-     * overloaded (429), and the body was dropped. Answer with an error that says `why`. */
+    /* Instead of `handle`: the body (413) or the headers (431) are too large, a header is
+     * malformed (400), or the port is overloaded (429). Answer with an error that says `why`. */
     void (*reject)(void *ctx, struct http_request *request, unsigned code,
                    const char *why);
     /* It was answered, so long after it was handed over. */

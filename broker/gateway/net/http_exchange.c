@@ -121,6 +121,11 @@ static void refuse(struct exchange *x)
     const struct http_config *config = &x->http->config;
     char why[128] = "the gateway has too much data buffered: try again in a moment";
 
+    if (x->header_cut) {
+        config->reject(config->ctx, &x->request, 400,
+                       "a header contains a NUL byte, or continues on another line");
+        return;
+    }
     if (x->headers_too_large) {
         (void)snprintf(why, sizeof why,
                        "the request headers are longer than the limit of %u bytes; "
@@ -223,7 +228,7 @@ static void hand_over(struct exchange *x)
     x->request.body = slice_of(x->body.data, x->body.len);
     x->too_many =
         x->too_many || (h->answer_bytes > HTTP_ANSWERS_BYTES && has_parameters(x));
-    if (x->too_large || x->too_many || x->headers_too_large) {
+    if (x->too_large || x->too_many || x->headers_too_large || x->header_cut) {
         refuse(x);
     } else {
         h->config.handle(h->config.ctx, &x->request);
@@ -253,6 +258,7 @@ enum MHD_Result exchange_on_request(void *ctx, struct MHD_Connection *connection
         }
         x->too_large = asks_to_send_too_much(&x->request);
         x->headers_too_large = has_too_large_headers(x);
+        x->header_cut = exchange_has_cut_header(x, method);
         if (!x->too_large) {
             return MHD_YES;
         }

@@ -49,6 +49,7 @@ struct exchange {
     struct op_buffer body;
     bool too_large;
     bool headers_too_large;
+    bool header_cut;
     bool header_lost; /* of the response, for lack of memory */
     bool too_many;    /* the server holds too many bodies or responses */
     bool handed;
@@ -91,6 +92,8 @@ void exchange_on_completed(void *ctx, struct MHD_Connection *connection, void **
 /* The headers have arrived: set the request's path, its public URL and its client. False: out
  * of memory. */
 bool exchange_locate(struct exchange *x);
+/* Has the library cut a header at a NUL byte? `method` is the library's own pointer. */
+bool exchange_has_cut_header(const struct exchange *x, const char *method);
 /* Free the connection's request, if it has one that libmicrohttpd gave up on. */
 void exchange_drop_unparsed(struct http_connection *client);
 void exchange_suspend(struct exchange *x);

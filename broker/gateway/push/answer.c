@@ -104,7 +104,7 @@ void push_answer_judge(const struct push_answer *answer,
     const unsigned status = answer->status;
 
     *out = (struct push_ruling){0};
-    push_reason_write(answer, out->reason);
+    push_reason_write(answer, settings->url, out->reason);
     if (!answer->left) {
         out->outcome = PUSH_OUTCOME_UNSENT;
     } else if (status / 100 == 2) {

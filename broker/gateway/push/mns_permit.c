@@ -31,8 +31,7 @@ static const char *find_problem(struct pusher *p, struct slice queue,
         return text;
     }
     if (p->config.has_no_login) {
-        return "it has no login of its own; start it with --token-file FILE and "
-               "--beanstalk-listen off";
+        return "it has no login of its own; start it with --token-file FILE";
     }
     return push_route_mns_problem(&p->permit, line);
 }

@@ -9,7 +9,8 @@
 #include <string.h>
 #include <strings.h>
 
-#define BLANKS " \t\r\n\f"
+#define SECRET_PATH_MIN 12U /* A shorter path, such as /hook, holds no secret. */
+#define BLANKS          " \t\r\n\f"
 
 struct line {
     char *text;
@@ -77,7 +78,25 @@ static void add_html(struct line *l, const char *at)
     }
 }
 
-void push_reason_write(const struct push_answer *answer, char out[PUSH_REASON_BYTES])
+/* Replace each occurrence of the URL's path in the text by a shorter mark. */
+static void hide_path(char *text, struct slice url)
+{
+    static const char mark[] = "/...";
+    const size_t start = push_url_origin_len(url);
+    const size_t end = push_url_public_len(url);
+    char *found;
+
+    while (end >= start + SECRET_PATH_MIN &&
+           (found = memmem(text, strlen(text), url.data + start, end - start)) !=
+               NULL) {
+        const char *rest = found + (end - start);
+
+        text = mempcpy(found, mark, strlen(mark));
+        memmove(text, rest, strlen(rest) + 1);
+    }
+}
+
+static void write_line(const struct push_answer *answer, char out[PUSH_REASON_BYTES])
 {
     const struct slice location = slice_text(answer->location);
     struct line l = {.text = out, .gap = true};
@@ -95,4 +114,14 @@ void push_reason_write(const struct push_answer *answer, char out[PUSH_REASON_BY
         add_text(&l, slice_text(answer->text));
     }
     out[l.len] = '\0';
+}
+
+void push_reason_write(const struct push_answer *answer, const char *url,
+                       char out[PUSH_REASON_BYTES])
+{
+    struct push_answer shown = *answer;
+
+    hide_path(shown.location, slice_text(url));
+    hide_path(shown.text, slice_text(url));
+    write_line(&shown, out);
 }

@@ -115,7 +115,7 @@ bool bench_look_at_nodes(struct bench *b, struct scrape *looks)
     char why[400];
 
     for (unsigned n = 0; (address = tool_flag_at(b->t, "http", n)) != NULL; n++) {
-        if (n == NODES_MAX || !scrape_read(address, &looks[n], why, sizeof why)) {
+        if (n == NODES_MAX || !scrape_read(address, b->t->token, &looks[n], why, sizeof why)) {
             (void)tool_failed(b->t, n == NODES_MAX ? "too many --http flags" : why,
                               "pass each node's http-listen address to --http");
             return false;

@@ -1,6 +1,8 @@
 /* tool_scrape.c: see tool_scrape.h. */
 #include "broker/tool/bench/tool_scrape.h"
+#include "broker/base/address.h"
 #include "proto/host_port.h"
+#include "proto/limits.h"
 
 #include <netdb.h>
 #include <stdio.h>
@@ -48,18 +50,21 @@ static int connect_to(const char *address)
 }
 
 /* The answer with its head, zero-terminated; NULL: there was none. */
-static char *get(const char *address)
+static char *get(const char *address, const char *token)
 {
-    static const char request[] =
-        "GET /metrics HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n";
+    char request[LIMIT_TOKEN + 128];
+    /* The port has no TLS, and the benchmark's token can do more than read metrics. */
+    const int request_len = snprintf(request, sizeof request,
+                                     "GET /metrics HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n"
+                                     "Authorization: Bearer %.*s\r\n\r\n",
+                                     address_is_loopback(address) ? (int)LIMIT_TOKEN : 0, token);
     int fd = connect_to(address);
     char *page = malloc(PAGE_BYTES);
     size_t len = 0;
     ssize_t got = -1;
 
     if (page != NULL && fd >= 0 &&
-        send(fd, request, sizeof request - 1, MSG_NOSIGNAL) ==
-            (ssize_t)sizeof request - 1) {
+        send(fd, request, (size_t)request_len, MSG_NOSIGNAL) == request_len) {
         while (len < PAGE_BYTES - 1 &&
                (got = recv(fd, page + len, PAGE_BYTES - 1 - len, 0)) > 0) {
             len += (size_t)got;
@@ -109,9 +114,10 @@ static bool read_counter(const char *page, const char *name, uint64_t *out)
     return at != NULL;
 }
 
-bool scrape_read(const char *address, struct scrape *out, char *why, size_t size)
+bool scrape_read(const char *address, const char *token, struct scrape *out, char *why,
+                 size_t size)
 {
-    char *page = get(address);
+    char *page = get(address, token);
     bool fine;
 
     if (page == NULL) {
@@ -125,7 +131,11 @@ bool scrape_read(const char *address, struct scrape *out, char *why, size_t size
            read_histogram(page, "loop_turn_seconds", &out->turn) &&
            read_histogram(page, "loop_turn_cpu_seconds", &out->turn_cpu);
     if (!fine) {
-        snprintf(why, size, "the response from %s does not contain a node's metrics", address);
+        snprintf(why, size,
+                 strncmp(page, "HTTP/1.1 40", 11) == 0
+                     ? "%s rejects GET /metrics; with logins, that needs a token and a loopback address"
+                     : "the response from %s does not contain a node's metrics",
+                 address);
     }
     free(page);
     return fine;

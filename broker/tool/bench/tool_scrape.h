@@ -23,8 +23,8 @@ struct scrape {
     uint64_t cpu_us, written_bytes, log_writes;
 };
 
-/* GET http://HOST:PORT/metrics. False: `why` says what is wrong. */
-bool scrape_read(const char *address, struct scrape *out, char *why, size_t size);
+/* GET http://HOST:PORT/metrics, with the token unless it is "". False: `why` says what is wrong. */
+bool scrape_read(const char *address, const char *token, struct scrape *out, char *why, size_t size);
 
 /* What was counted between two readings: {"count", "p99_below_ms", "max_below_ms"}:
  * bounds of the buckets; max_below_ms is null when one is above all bounds. */

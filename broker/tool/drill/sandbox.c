@@ -111,7 +111,7 @@ bool sandbox_start_gateway(struct sandbox *s)
     char *program = tool_daemon_find("holdfast-gateway");
     /* clang-format off */
     char *argv[] = {program, "--cluster", s->cluster, "--http-listen", s->gateway_listen,
-                    "--grpc-listen", "off", "--beanstalk-listen", "off", NULL};
+                    "--grpc-listen", "off", NULL};
     /* clang-format on */
     bool ok = reserve(s, s->gateway_listen);
 

@@ -3,7 +3,7 @@ image:
   tag: "" # By default, the chart's version. Quote it, because YAML reads 1.10 as the number 1.1.
   pullSecrets: [] # As in a pod: [{name: registry}]
 
-# `helm install` creates the Secret if it is missing, and lets empty nodes create a cluster. Turn this off with
+# `helm install` creates the Secrets if they are missing, and lets empty nodes create a cluster. Turn this off with
 # `helm template` and Argo CD, for which every run is an installation.
 bootstrap: true
 
@@ -22,20 +22,22 @@ nodes:
 
 tls:
   secretName: "" # A Secret with tls.crt, tls.key and ca.crt, such as cert-manager's. By default, the Secret NAME.
-  # For the certificate that `helm install` creates:
+  # For the certificates that `helm install` creates:
   clusterDomain: cluster.local
   extraNames: []
   extraAddresses: []
 
 gateway:
   replicas: 2
-  args: [] # Further options of holdfast-gateway, such as --grpc-listen=0.0.0.0:8081
+  # Further options of holdfast-gateway, such as --grpc-listen=0.0.0.0:8081. The gateways serve HTTPS with the
+  # certificate in the Secret NAME-gateway, unless these have --tls-cert, or --allow-insecure for plain HTTP.
+  args: []
   ports: {http: 7480} # Of the Service. Add those that args opens.
   secretName: "" # A Secret with files that args needs. It is mounted at /etc/gateway.
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
-  serviceType: ClusterIP # LoadBalancer needs --tls-cert in args, or --allow-insecure to publish plain HTTP.
+  serviceType: ClusterIP
   serviceAnnotations: {}
 
 backup:
@@ -55,8 +57,8 @@ definitions: {}
 
 monitoring:
   namespace: monitoring # The NetworkPolicy opens the nodes' metrics only to this one.
-  podMonitor: false # Needs the Prometheus operator.
-  labels: {} # Of the PodMonitor.
+  podMonitor: false # Needs the Prometheus operator. It logs in with the token in the Secret NAME-metrics.
+  labels: {} # Of the PodMonitors.
 
 # For all pods:
 nodeSelector: {}

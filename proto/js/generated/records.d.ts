@@ -3570,7 +3570,7 @@ export interface Ops {
   pushControl(request: PushControlInput): Promise<PushControlReply>;
   /**
    * List push targets. They are ordered by queue, and returned in pages. The list includes only queues that the
-   * caller may view. Without `receive`, a URL lacks its query.
+   * caller may view. Without `receive`, a URL has `/...` instead of its path and query.
    */
   pushList(request?: PushListInput): Promise<PushListReply>;
   /**

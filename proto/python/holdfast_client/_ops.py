@@ -1700,7 +1700,7 @@ def push_list(
     if_version: int | None = None,
 ) -> Plan[records.PushListReply]:
     """List push targets. They are ordered by queue, and returned in pages. The list includes only queues that the
-    caller may view. Without `receive`, a URL lacks its query."""
+    caller may view. Without `receive`, a URL has `/...` instead of its path and query."""
     fields: Fields = {}
     if queue is not None:
         fields[1] = queue

@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 import threading
+import urllib.request
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -38,7 +39,9 @@ def cli(*words):
 
 
 def metric(name, labels=""):
-    text = OPENER.open(f"http://{ports['http_listen']}/metrics", timeout=PATIENCE).read().decode()
+    request = urllib.request.Request(f"http://{ports['http_listen']}/metrics")
+    request.add_header("Authorization", f"Bearer {ROOT_TOKEN}")
+    text = OPENER.open(request, timeout=PATIENCE).read().decode()
     return int(re.search(rf'^holdfast_queue_{name}{{queue="orders"{labels}}} (\d+)$', text, re.M)[1])
 
 

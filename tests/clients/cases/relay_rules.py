@@ -75,7 +75,7 @@ def start(t: Context, nodes: dict[int, Node]) -> dict[bool, ssl.SSLContext]:
         if node.tls == "require":
             flags += ["--tls-ca", own[0], "--tls-client-auth", "require"]
         if node.public:
-            flags += [] if node.auth or node.tls == "require" else ["--allow-insecure"]
+            flags += [] if node.tls == "require" or (node.auth and node.tls == "on") else ["--allow-insecure"]
             t.cluster.listen[number] = f"0.0.0.0:{t.cluster.direct[number][1]}"
             t.cluster.addresses[number] = f"{REMOTE}:{t.cluster.direct[number][1]}"
     t.cluster.heal()

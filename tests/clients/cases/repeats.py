@@ -122,7 +122,7 @@ def gateway(t, *flags):
     port = next(ports)
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     command = [BUILD / "holdfast-gateway", "--cluster", ",".join(t.cluster.addresses.values())]
-    command += ["--http-listen", f"{HOST}:{port}", "--grpc-listen", "off", "--beanstalk-listen", "off", *flags]
+    command += ["--http-listen", f"{HOST}:{port}", "--grpc-listen", "off", *flags]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
         try:
             until(listens, "the gateway")

@@ -38,7 +38,7 @@ ENVIRONMENT = {name: value for name, value in os.environ.items() if not re.searc
     "AWS_EC2_METADATA_DISABLED": "true",
 }
 NODE = "holdfastd --dev --listen 127.0.0.1:0 --peer-listen 127.0.0.1:0 --http-listen off --gateway-listen off"
-GATEWAY = "holdfast-gateway --grpc-listen off --beanstalk-listen off --remoting-listen off"
+GATEWAY = "holdfast-gateway --grpc-listen off --remoting-listen off"
 
 
 class Scene(contextlib.ExitStack):

@@ -22,7 +22,7 @@ import remoting
 from actions import url, xml
 from operations import NOT_OVER_HTTP, fields_of
 from servers import OPERATIONS, WORK, api, holdfast, mns, rocketmq, root, sqs
-from support import OPENER, PATIENCE, Gateway, free_address, local_cluster, until
+from support import PATIENCE, Gateway, free_address, local_cluster, metrics_of, until
 
 sys.path.append("tests/install/manual")
 from pages import Pages
@@ -56,7 +56,7 @@ def type_page() -> None:
 
 
 def metrics(node: str) -> dict[str, float]:
-    text = OPENER.open(f"http://127.0.0.1:{int(node.rsplit(':', 1)[1]) + 2}/metrics").read().decode()
+    text = metrics_of(node)
     return {line.rsplit(" ", 1)[0]: float(line.rsplit(" ", 1)[1]) for line in text.splitlines() if line[0] != "#"}
 
 

@@ -6,7 +6,6 @@ import unittest
 
 from servers import (
     CLIENT,
-    NODE,
     ROOT,
     WORK,
     Audit,
@@ -22,7 +21,7 @@ from servers import (
     root,
     sqs,
 )
-from support import FUTURE_MS, FUTURE_YEAR, OPENER, PATIENCE
+from support import FUTURE_MS, FUTURE_YEAR, PATIENCE, node_metrics
 
 # A search finds a queue only after the next sample, so these are created before any test runs.
 SEARCHED = ["mine-found", "theirs-found"]
@@ -61,8 +60,7 @@ class DeniedConsumer(unittest.TestCase):
 class Expiry(unittest.TestCase):
     def test_the_next_token_to_expire_is_listed_and_measured(self):
         def series():
-            with OPENER.open(f"http://{NODE[0]}:{NODE[1] + 2}/metrics") as response:
-                return [line for line in response.read().decode().splitlines() if 'user="expiring"' in line]
+            return [line for line in node_metrics().splitlines() if 'user="expiring"' in line]
 
         def listed(*flags):
             return next(line for line in holdfast("user", "list", *flags).stdout.splitlines() if "expiring" in line)
@@ -340,10 +338,10 @@ class Log(Tenant):
 
     def test_logins_name_the_user_and_the_credential(self):
         audit = Audit()
-        (WORK / "password").write_text("right\n")
+        (WORK / "password").write_text("the right one\n")
         self.done("user", "password", self.user, "--new-password-file", str(WORK / "password"), token=ROOT)
         self.assertEqual(audit.new(op="USER_SET")[0]["credential"], "root-token")
-        self.done("queue", "create", self.a("q"), token="", HOLDFAST_USER=self.user, HOLDFAST_PASSWORD="right")
+        self.done("queue", "create", self.a("q"), token="", HOLDFAST_USER=self.user, HOLDFAST_PASSWORD="the right one")
         self.assertEqual(audit.new(user=self.user)[0]["credential"], "password")
         for user in (self.user, "nobody"):
             holdfast("stats", token="", HOLDFAST_USER=user, HOLDFAST_PASSWORD="wrong")

@@ -50,8 +50,8 @@ class Viewer(Case):
         for op in "REDRIVE_LIST", "PUSH_LIST", "STATS":
             self.assertIn(self.queue, json.dumps(api(op, self.token)), op)
 
-    def test_the_query_of_a_push_url_needs_more_than_view(self):
-        url = "http://127.0.0.1:1/hook?key=hidden"
+    def test_the_path_and_the_query_of_a_push_url_need_more_than_view(self):
+        url = "http://127.0.0.1:1/hook/hidden?key=hidden"
         root("PUSH_SET", queue=self.queue, attributes={"url": url, "timeout": 7000})
         root("TOPIC_LABEL", topic=self.topic, queue=self.queue, labels={"a": "?", "mns.endpoint": url, "z": "?"})
 
@@ -64,7 +64,7 @@ class Viewer(Case):
             grant(self.name, self.topic + "*", right)
             whole = json.dumps([part.get("targets") or part["topics"] for part in read()])
             self.assertEqual(whole.count(url), 2)
-            self.assertEqual(whole.replace("?key=hidden", ""), viewed)
+            self.assertEqual(whole.replace("/hook/hidden?key=hidden", "/..."), viewed)
 
     def test_a_heartbeat_ends_no_lease_without_the_permission(self):
         session, worker = os.urandom(16), self.user("worker", "")["secret"]

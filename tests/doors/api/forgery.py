@@ -12,6 +12,7 @@ import itertools
 import json
 import os
 import re
+import socket
 import sys
 import unittest
 from pathlib import Path
@@ -127,14 +128,67 @@ class Forgery(unittest.TestCase):
             _, text = self.send(*request, {"Sec-Fetch-Site": "cross-site", "Authorization": header})
             self.assertNotIn("cross-site", text)
 
-    def test_auth_warns_while_the_beanstalkd_port_has_the_gateways_token(self):
-        Path("token").write_text("x" * 32)
-        for port, warns in (support.free_address(), True), ("off", False):
-            with support.Gateway(
-                "--auth", "--token-file", "token", listen=(support.free_address(), "off", port)
-            ) as one:
-                one.request("GET", "/healthz")
-                self.assertEqual("--beanstalk-listen off" in one.log(), warns, one.log())
+    def test_no_route_answers_under_a_foreign_name(self):
+        """A page whose name resolves to the gateway is of the same origin, so it can send and read anything."""
+        tried = list(routes(json.loads(self.send("GET", "/v1/openapi.json", None, {})[1])))
+        pages = (
+            "/",
+            "/console/settings",
+            "/console/session",
+            "/v1/openapi.json",
+            "/metrics",
+            "/healthz",
+            "/readyz",
+            "/x",
+        )
+        tried += [("GET", path, None) for path in pages] + [("OPTIONS", "/v1/send", None)]
+        headers = {"Host": "evil.example:7403", "Content-Type": "application/json", "Authorization": "Bearer x"}
+        headers |= {"Origin": "http://evil.example:7403", "Access-Control-Request-Method": "POST"}
+        for request in tried:
+            status, text = self.send(*request, headers)
+            self.assertIn(status, (400, 403), request)  # SQS has a status of its own.
+            self.assertIn("allow-host", text, request)
+
+    def test_the_names_that_a_gateway_and_a_node_know(self):
+        def status(address, path, host):
+            connection = http.client.HTTPConnection(address, timeout=support.PATIENCE)
+            connection.request("GET", path, headers={"Host": host})
+            return support.finish(connection).status
+
+        known = (
+            "127.0.0.1",
+            "10.1.2.3:80",
+            "[::1]:7403",
+            "[::ffff:10.0.0.1]",
+            "localhost.",
+            "LOCALHOST:1",
+            "gateway:7403",
+        )
+        foreign = "a.example", "a.example.", "127.0.0.1.a.example", "localhost.a.example", "a.mq.example", "x a.example"
+        node = f"127.0.0.1:{int(os.environ['HOLDFAST_CLUSTER'].rsplit(':', 1)[1]) + 2}"
+        options = "--allow-host", "MQ.example, other.example:80", "--public-url", "https://public.example:8443"
+        with support.Gateway(*options) as named:
+            places = [(node, path) for path in ("/", "/api/queues", "/api/status", "/metrics", "/healthz", "/readyz")]
+            for address, path in [*places, (named.address, "/")]:
+                statuses = {host: status(address, path, host) for host in known + foreign}
+                self.assertEqual(statuses, dict.fromkeys(known, 200) | dict.fromkeys(foreign, 403), path)
+            for host in "mq.example:7480", "Mq.Example.", "other.example", "public.example":
+                self.assertEqual((status(named.address, "/", host), status(self.host, "/", host)), (200, 403), host)
+
+    def test_a_header_is_not_cut_at_a_nul_byte(self):
+        host, port = self.host.split(":")
+        for value, after in itertools.product((b"ann", b"", b"ann\0x", b"ann\0", b"\0"), (b"", b"Accept: */*\r\n")):
+            with socket.create_connection((host, port), support.PATIENCE) as client:
+                client.sendall(b"GET /healthz HTTP/1.1\r\nHost: x\r\nX-Forwarded-Email: %s\r\n%s\r\n" % (value, after))
+                self.assertEqual(client.recv(12)[-3:], b"400" if b"\0" in value else b"200", (value, after))
+
+    def test_beanstalkds_port_runs_no_command_in_the_body_of_a_page(self):
+        host, port = self.host.split(":")
+        head = f"POST /{'x' * 300} HTTP/1.1\r\nHost: {'a.' * 125}test\r\nAccept-Encoding: gzip, deflate\r\n\r\n"
+        with socket.create_connection((host, int(port) + 2), support.PATIENCE) as client:
+            client.sendall(f"{head}use forged\r\nput 0 0 9 1\r\nx\r\nquit\r\n".encode())
+            self.assertNotIn(b"USING", client.makefile("rb").read())
+        self.assertEqual(api("queue-show", queue="forged")["status"], "QueueNotFound")
 
 
 if __name__ == "__main__":

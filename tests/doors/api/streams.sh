@@ -20,7 +20,7 @@ URL=$(deploy/local-cluster gateway --dir "$CLUSTER_DIR")
 port=$((${URL##*:} + 4)) # the cluster leaves this one and the next free
 
 SECOND_URL=http://127.0.0.1:$port
-"$build/holdfast-gateway" --http-listen "127.0.0.1:$port" --grpc-listen off --beanstalk-listen off \
+"$build/holdfast-gateway" --http-listen "127.0.0.1:$port" --grpc-listen off \
     --allow-origin 'http://localhost:3000, HTTPS://App.example:443/' 2>"$work/second.log" &
 second=$!
 wait_started $second 'the second gateway' listening $port

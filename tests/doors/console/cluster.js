@@ -57,7 +57,7 @@ async function startGateway() {
     gateway.url = `http://127.0.0.1:${probe.address().port}`;
     await once(probe.close(), "close");
   }
-  const flags = `--http-listen ${new URL(gateway.url).host} --grpc-listen off --beanstalk-listen off --auth --hints`;
+  const flags = `--http-listen ${new URL(gateway.url).host} --grpc-listen off --auth --hints`;
   const published = ["--public-url", `${gateway.url}/mq`, "--drain-time", "0"];
   gateway.process = launch(
     "holdfast-gateway",

@@ -572,7 +572,7 @@ class Subscriptions(unittest.TestCase):
             ("a.pem", None, "set both"),
         ):
             options = ["--mns-signing-cert", certificate, *(("--mns-signing-key", key) if key else ())]
-            options += ["--http-listen", support.free_address(), "--grpc-listen=off", "--beanstalk-listen=off"]
+            options += ["--http-listen", support.free_address(), "--grpc-listen=off"]
             ended = subprocess.run(
                 ["holdfast-gateway", *options], capture_output=True, text=True, timeout=support.PATIENCE
             )

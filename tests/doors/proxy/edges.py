@@ -156,7 +156,7 @@ class Forwarded(unittest.TestCase):
     }
 
     def test_only_a_trusted_proxy_is_believed(self):
-        with Gateway("--trusted-proxies", "127.0.0.2", "--drain-time", "0") as gateway:
+        with Gateway("--trusted-proxies", "127.0.0.2", "--allow-host", "a.example", "--drain-time", "0") as gateway:
             for source, client, base in (
                 ("127.0.0.2", "192.0.2.1", "a.example:81/mq"),
                 ("127.0.0.3", "127.0.0.3", gateway.address),
@@ -263,9 +263,10 @@ class Requests(unittest.TestCase):
 
     def test_the_target_may_be_a_whole_url(self):
         fill(self.gateway, "whole", 0)
-        self.assertEqual(ask(self.gateway, "POST http://a.example/v1/ping", body="{}").status, 200)
-        found = ask(self.gateway, "GET HTTP://a.example:81?Action=GetQueueUrl&QueueName=whole")
-        self.assertIn("http://a.example:81/000000000000/whole", found.text)
+        self.assertEqual(ask(self.gateway, "POST http://other/v1/ping", body="{}").status, 200)
+        self.assertEqual(ask(self.gateway, "POST http://a.example/v1/ping", body="{}").status, 403)
+        found = ask(self.gateway, "GET HTTP://other:81?Action=GetQueueUrl&QueueName=whole")
+        self.assertIn("http://other:81/000000000000/whole", found.text)
 
     def grpc(self, path, data=b"", kind="application/grpc", method="POST"):
         """The response's headers and trailers."""

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import quote, urlencode, urlsplit
 
-from support import PATIENCE, Gateway, cli, until
+from support import PATIENCE, Gateway, authorization, cli, until
 
 WORK, PORT = Path(os.environ["WORK"]), int(os.environ["PORT"])
 PROXIES = {"nginx": PORT + 2, "haproxy": PORT + 3}
@@ -135,7 +135,7 @@ def receives_waiting():
     total = 0
     for port in PORT, PORT + 1:
         connection = http.client.HTTPSConnection("127.0.0.1", port, context=ssl._create_unverified_context())
-        connection.request("GET", "/metrics")
+        connection.request("GET", "/metrics", headers=authorization())
         total += int(re.search(rb"(?m)^holdfast_gateway_receives_waiting (\d+)", connection.getresponse().read())[1])
         connection.close()
     return total
@@ -172,9 +172,9 @@ class AtTheRoot(Behind):
             with Client(port) as client:
                 self.check_queue_url(client, f"https://127.0.0.1:{port}")
 
-    def test_the_metrics_are_not_published(self):
+    def test_the_metrics_need_a_token(self):
         for port in PROXIES.values():
-            for path, status in ("/metrics", 404), ("/%6detrics?a", 404), ("/healthz", 200):
+            for path, status in ("/metrics", 401), ("/%6detrics?a", 401), ("/healthz", 200):
                 connection = http.client.HTTPSConnection("127.0.0.1", port, context=ssl._create_unverified_context())
                 connection.request("GET", path)
                 self.assertEqual(connection.getresponse().status, status, (port, path))

@@ -573,7 +573,7 @@ def a_restarted_gateway_waits_for_the_other_filters():
     first = address
     host, port = os.environ["OTHER_GATEWAY"].rsplit(":", 1)
     address = f"{host}:{int(port) + 2}"
-    listen = ["--http-listen", f"{host}:{int(port) + 1}", "--grpc-listen", address, "--beanstalk-listen", "off"]
+    listen = ["--http-listen", f"{host}:{int(port) + 1}", "--grpc-listen", address]
     with subprocess.Popen([tool + "-gateway", *listen], stderr=subprocess.DEVNULL) as gateway:
         try:
             while True:

@@ -18,7 +18,7 @@ export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
 export GATEWAY_LOG=$work/cluster/gateway/log OTHER_GATEWAY=127.0.0.1:$((${url##*:} + 4))
 "$build/holdfast-gateway" --http-listen "127.0.0.1:$((${url##*:} + 40))" --grpc-listen "$OTHER_GATEWAY" \
-    --beanstalk-listen off --reject-unknown-groups 2>"$work/other" &
+    --reject-unknown-groups 2>"$work/other" &
 other=$!
 wait_started $other "the second gateway" listening "${OTHER_GATEWAY##*:}"
 for rules in ${1:-behaviour transactions}; do

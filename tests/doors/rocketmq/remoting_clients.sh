@@ -44,7 +44,7 @@ for mode in "${modes[@]}"; do
     kill "$gateway" && wait "$gateway"
     key=() options=(--token-file "$work/token")
     [ $mode = open ] || key=("$key_id" "$key_secret") options=(--auth --key-secret-file "$work/keys")
-    "$build/holdfast-gateway" --http-listen "127.0.0.1:$port" --grpc-listen off --beanstalk-listen off \
+    "$build/holdfast-gateway" --http-listen "127.0.0.1:$port" --grpc-listen off \
         --remoting-listen "$server" "${options[@]}" 2>"$work/gateway" &
     gateway=$!
     wait_started $gateway 'the gateway' listening "${server##*:}"

@@ -552,7 +552,7 @@ class Rules(unittest.TestCase):
             c.connection.close()
 
     def test_a_chosen_port_that_is_taken_stops_the_gateway(self) -> None:
-        ports = ["--http-listen", address(4), "--grpc-listen", "off", "--beanstalk-listen", "off"]
+        ports = ["--http-listen", address(4), "--grpc-listen", "off"]
         taken = ["--remoting-listen", address()]
         self.assertEqual(subprocess.run(["holdfast-gateway", *ports, *taken], capture_output=True).returncode, 1)
         with support.Gateway(*taken, "--optional-ports") as gateway:
@@ -568,7 +568,7 @@ class Rules(unittest.TestCase):
             self.assertEqual(bodies(consumer.take(1)), ["a"])
             self.assertNotEqual(vip.call(remoting.QUERY_OFFSET, consumer.lane).code, 0)
             until(lambda: "sendMessageWithVIPChannel=false" in gateway.log(), "the advice")
-        ports = ["--http-listen", address(4), "--grpc-listen", "off", "--beanstalk-listen", "off"]
+        ports = ["--http-listen", address(4), "--grpc-listen", "off"]
         for listen, text in ("off", "no port 2 below"), (address(5), "cannot listen for the VIP channel"):
             command = ["holdfast-gateway", *ports, "--remoting-listen", listen, "--remoting-vip-channel"]
             ended = subprocess.run(command, capture_output=True, text=True, timeout=support.PATIENCE)

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import socket
+import ssl
 import threading
 import time
 import urllib.request
@@ -10,7 +11,7 @@ from collections.abc import Callable, Iterator
 from itertools import pairwise
 
 import holdfast_client as holdfast
-from support import OPENER, TIMING, until
+from support import TIMING, until
 
 NODES = [f"holdfast-{i}.holdfast.default.svc" for i in range(3)]
 
@@ -43,9 +44,12 @@ def steady_load(name: str, gateway: str, client: holdfast.Client, token: str) ->
     queue.create()
     body = json.dumps({"queue": name, "entries": [{"body": "x"}]}).encode()
 
+    tls = ssl._create_unverified_context()  # The gateways' certificate does not name the Service's address.
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls))
+
     def post() -> None:  # Each send has a new connection, and is not retried.
-        request = urllib.request.Request(f"http://{gateway}:7480/v1/send", body, {"Authorization": f"Bearer {token}"})
-        OPENER.open(request, timeout=30).read()
+        request = urllib.request.Request(f"https://{gateway}:7480/v1/send", body, {"Authorization": f"Bearer {token}"})
+        opener.open(request, timeout=30).read()
 
     stop = threading.Event()
     # Other clients keep the names in the DNS cache, so a new address appears only after up to 30 s.

@@ -136,12 +136,16 @@ class Chart(Installation):
         for name in "holdfast", "holdfast-client", "holdfast-0.holdfast":
             for host in name, f"{name}.default.svc", f"{name}.default.svc.cluster.local":
                 sh(f"holdfast --cluster {host}:7400 --tls-ca ca.crt --token-file shop.token send shop/mail x")
-        self.assertEqual(sh("admin wget -qO- holdfast-gateway:7480/readyz"), "ready")
-        self.assertEqual(sh("curl -so body -w '%{http_code}' holdfast-gateway:7480/v1/send -d '{}'"), "401")
+        gateway = "--cacert gateway-ca.crt https://holdfast-gateway:7480"
+        self.assertEqual(sh(f"curl -s {gateway}/readyz"), "ready")
+        self.assertEqual(sh(f"curl -so body -w '%{{http_code}}' {gateway}/v1/send -d '{{}}'"), "401")
+        for target in gateway, "holdfast-0.holdfast:7402":
+            login = '-H "Authorization: Bearer $(secret holdfast-metrics token)"'
+            sh(f"until curl -fso body {login} {target}/metrics; do sleep 2; done")
         sh(
             """eval "$(admin holdfast user key shop sqs --key-secret-file /etc/holdfast/key-secret)"
             curl -f --aws-sigv4 aws:amz:eu-central-1:sqs --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \\
-                -s holdfast-gateway:7480 -d Action=ListQueues"""
+                -s --cacert gateway-ca.crt https://holdfast-gateway:7480 -d Action=ListQueues"""
         )
         files = sh("kubectl exec deployment/holdfast-gateway -- ls /etc/holdfast")
         self.assertEqual(files.split(), ["ca.crt", "key-secret", "tls.crt"])
@@ -257,13 +261,12 @@ class FiveNodes(Installation):
         self.refused(f"{self.upgrade} -f values.json --set nodes.resources.requests.cpu=60m --wait", reason.strip())
         self.refused("helm rollback holdfast 1", reason.strip())
         sh(page("Upgrade", 1))
-        self.refused(f"{self.upgrade} --reuse-values --set gateway.serviceType=LoadBalancer", "without TLS")
+        sh("kubectl get secret holdfast-gateway -o yaml >gateway.yaml; kubectl delete secret holdfast-gateway")
+        self.refused(f"{self.upgrade} --reuse-values", "now serve HTTPS")
+        sh("kubectl create -f gateway.yaml")
         self.assertEqual(get("statefulset/holdfast", ".spec.replicas"), "5")
         self.assertEqual(get("pods -l app=holdfast", ".items[*].metadata.uid"), pods)
-        # An installation that publishes plain HTTP already can still be upgraded.
-        sh("""kubectl patch service holdfast-gateway -p '{"spec": {"type": "LoadBalancer"}}'""")
-        self.assertIn("WARNING", sh(f"{self.upgrade} --reuse-values --set gateway.serviceType=LoadBalancer"))
-        sh(f"{self.upgrade} --reuse-values --set gateway.serviceType=ClusterIP,nodes.size=20480Mi; helm test holdfast")
+        sh(f"{self.upgrade} --reuse-values --set nodes.size=20480Mi; helm test holdfast")
 
     def test_2_volumes_grow(self) -> None:
         self.refused(f"{self.upgrade} --reuse-values --set nodes.size=50Gi", "Grow the volumes")
@@ -307,7 +310,7 @@ class Upgrade(Installation):
         # Nodes of that release cannot run beside the current ones.
         sh("kubectl scale statefulset/holdfast --replicas=0")
         sh("while kubectl get pods -o name | grep -x 'pod/holdfast-[0-9]'; do sleep 2; done")
-        sh(page("Upgrade", 2) + "kubectl rollout status statefulset/holdfast-admin")
+        sh(page("Gateway settings", 1) + page("Upgrade", 2) + "kubectl rollout status statefulset/holdfast-admin")
         self.has("first")
         self.assertNotIn("0.4.0", sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
         with load("first-ca"):
@@ -373,7 +376,8 @@ class Manifest(Installation):
             """cp -r deploy/kubernetes base
             echo '{namePrefix: our-, resources: [holdfast.yaml, backups.yaml]}' >base/kustomization.yaml"""
         )
-        steps = page("Certificates", 2, 3).replace("holdfast", "our-holdfast") + page("Without Helm", 1)
+        steps = page("Certificates", 2, 3).replace("holdfast", "our-holdfast") + page("Gateway settings", 1)
+        steps += page("Without Helm", 1)
         steps = re.sub("apply -f .*", "apply -k base", steps)
         sh(re.sub("(exec |statefulset/)", r"\1our-", steps) + "kubectl rollout status deployment/our-holdfast-gateway")
         sh("kubectl exec our-holdfast-admin-0 -- holdfast queue create mail")

@@ -51,8 +51,9 @@ class Hosts(Installation):
     def test_metrics_a_separate_gateway_a_drill_and_a_late_address(self) -> None:
         self.assertIn("not an address of this host", sh("! holdfast-setup begin 10.0.0.{1,2,3} 2>&1", 2))
         self.set_up("10.0.0.{1,2,3}")
-        sh(page("Prometheus and Grafana", 1), 2)
-        self.assertIn("holdfast_leader", sh("curl -fsS 10.0.0.2:7402/metrics", 4))
+        token = sh(page("Prometheus and Grafana", 1, 2) + "cat holdfast.token", 2).split()[-1]
+        scrape = f"until curl -fsS -H 'Authorization: Bearer {token}' 10.0.0.2:7402/metrics; do sleep 1; done"
+        self.assertIn("holdfast_leader", sh(scrape, 4))
         sh("scp 10.0.0.1:/etc/holdfast/clients-ca.crt .\n" + page("A gateway", 1).split("\n", 1)[1], 4)
         sh(f"scp 10.0.0.1:/etc/holdfast/{{admin.env,root-token}} /etc/holdfast/; {HEALTHY}", 4)
         send = """127.0.0.1:7480/v1/send -d '{"queue": "mail", "entries": [{"body": "x"}]}'"""

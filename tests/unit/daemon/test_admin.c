@@ -29,9 +29,18 @@ static bool on_ready(void *ctx, char *why, size_t size)
     return is_ready;
 }
 
-static void on_metrics(void *ctx, struct op_buffer *out)
+static enum monitor_access on_access(void *ctx, struct slice token, bool is_local)
 {
     (void)ctx;
+    (void)token;
+    assert_true(is_local);
+    return MONITOR_ALLOWED;
+}
+
+static void on_metrics(void *ctx, bool with_names, struct op_buffer *out)
+{
+    (void)ctx;
+    assert_true(with_names);
     scrapes++;
     op_buffer_append(out, "holdfast_up 1\n", 14);
 }
@@ -78,6 +87,7 @@ static void on_queues(void *ctx, const struct op_stats *op, struct arena *arena,
 
 static const struct admin_calls calls = {
     .ready = on_ready,
+    .access = on_access,
     .metrics = on_metrics,
     .status = on_status,
     .counters = on_counters,
@@ -95,7 +105,7 @@ static int setup(void **state)
     assert_int_equal(uv_loop_init(&loop), 0);
     port = probe_port();
     snprintf(address, sizeof address, "127.0.0.1:%u", port);
-    assert_int_equal(admin_open(address, &admin, why, sizeof why), HF_OK);
+    assert_int_equal(admin_open(address, NULL, &admin, why, sizeof why), HF_OK);
     return 0;
 }
 
@@ -296,7 +306,7 @@ static void port_that_is_taken_is_an_error(void **state)
 
     (void)state;
     snprintf(address, sizeof address, "127.0.0.1:%u", port);
-    assert_int_equal(admin_open(address, &second, why, sizeof why), HF_E_IO);
+    assert_int_equal(admin_open(address, NULL, &second, why, sizeof why), HF_E_IO);
     assert_non_null(strstr(why, "in use"));
     assert_null(second);
 }

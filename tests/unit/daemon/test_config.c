@@ -296,6 +296,9 @@ static void open_address_without_secret_is_refused(void **state)
     assert_int_equal(config_finish(&config, &error), HF_OK);
     assert_int_equal(set("allow-insecure", "no"), HF_OK);
     assert_int_equal(set("secret", "correct horse"), HF_OK);
+    assert_int_equal(config_finish(&config, &error), HF_E_INVALID_ARGUMENT);
+    assert_non_null(strstr(error.remedy, "set peer-tls-cert"));
+    assert_int_equal(set("peer-tls-cert", "nodes.crt"), HF_OK);
     assert_int_equal(config_finish(&config, &error), HF_OK);
 }
 
@@ -312,6 +315,9 @@ static void open_address_without_logins_is_refused(void **state)
     assert_int_equal(config_finish(&config, &error), HF_OK);
     assert_int_equal(set("allow-insecure", "no"), HF_OK);
     assert_int_equal(set("auth", "yes"), HF_OK);
+    assert_int_equal(config_finish(&config, &error), HF_E_INVALID_ARGUMENT);
+    assert_non_null(strstr(error.remedy, "set tls-cert"));
+    assert_int_equal(set("tls-cert", "clients.crt"), HF_OK);
     assert_int_equal(config_finish(&config, &error), HF_OK);
 }
 
@@ -334,6 +340,7 @@ static void wildcard_needs_an_advertised_address(void **state)
     good_minimum();
     assert_int_equal(set("secret", "correct horse"), HF_OK);
     assert_int_equal(set("auth", "yes"), HF_OK);
+    assert_int_equal(set("tls-cert", "clients.crt"), HF_OK);
     assert_int_equal(set("listen", "0.0.0.0:7400"), HF_OK);
     assert_int_equal(config_finish(&config, &error), HF_E_INVALID_ARGUMENT);
     assert_string_equal(error.what, "option advertise");

@@ -34,6 +34,7 @@ static void what_is_not_given_has_its_default(void **state)
     assert_int_equal(read(""), OPTIONS_RUN);
     assert_string_equal(options.cluster, "127.0.0.1:7400");
     assert_string_equal(options.http_listen, "127.0.0.1:7480");
+    assert_string_equal(options.beanstalk_listen, "off");
     assert_null(options.tls_cert);
     assert_false(options.auth);
     assert_int_equal(setenv("HOLDFAST_CLUSTER", "a:1", 1), 0);
@@ -138,10 +139,15 @@ static void beyond_loopback_it_wants_tls_and_logins(void **state)
 
 static void what_cannot_work_is_refused(void **state)
 {
-    static const char *const wrong[] = {"--http-listen 7480", "--grpc-listen 8081",
-                                        "--tls-cert a",       "--tls-key b",
-                                        "--unknown",          "word",
-                                        "--cluster"};
+    static const char *const wrong[] = {"--http-listen 7480",
+                                        "--grpc-listen 8081",
+                                        "--tls-cert a",
+                                        "--tls-key b",
+                                        "--unknown",
+                                        "word",
+                                        "--cluster",
+                                        "--allow-host *.example.org",
+                                        "--allow-host http://mq.example.org"};
 
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {

@@ -315,6 +315,22 @@ static void retry_after_is_seconds_or_a_date(void **state)
     }
 }
 
+static void a_reason_does_not_repeat_the_path_of_the_url(void **state)
+{
+    const struct push_settings settings = {.url = "http://h/hooks/a-secret?key=b"};
+    const struct push_answer missing = {
+        .left = true, .status = 404, .text = "no /hooks/a-secret, no /hooks/a-secret"};
+    const struct push_answer moved = {
+        .left = true, .status = 301, .location = "https://h/hooks/a-secret/?key=b"};
+    struct push_ruling ruling;
+
+    (void)state;
+    push_answer_judge(&missing, &settings, 0, &ruling);
+    assert_string_equal(ruling.reason, "404 no /..., no /...");
+    push_answer_judge(&moved, &settings, 0, &ruling);
+    assert_string_equal(ruling.reason, "301 redirect to https://h/.../");
+}
+
 /* Status 1: the request did not leave. */
 static enum breaker_action note(struct breaker *b, unsigned status, bool first,
                                 bool probe)
@@ -436,6 +452,7 @@ int main(void)
         cmocka_unit_test(five_first_deliveries_in_a_row_hold),
         cmocka_unit_test(requests_that_hang_beside_good_ones_do_not_hold),
         cmocka_unit_test(a_long_run_of_bad_messages_causes_few_holds),
+        cmocka_unit_test(a_reason_does_not_repeat_the_path_of_the_url),
         cmocka_unit_test(a_gateway_steps_back_for_longer_each_time),
         cmocka_unit_test(the_previous_key_signs_until_its_time),
     };

@@ -794,7 +794,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Push",
         "List push targets",
         "They are ordered by queue, and returned in pages. The list includes only queues that the caller may\n"
-        "view. Without `receive`, a URL lacks its query.\n"
+        "view. Without `receive`, a URL has `/...` instead of its path and query.\n"
         "\n"
         "Permission: `view` on `queue`; without `queue`, any on some name, and other names are left out.\n",
     },

@@ -35,8 +35,10 @@ static const struct command commands[] = {
      beanstalk_list_tubes_watched},
     {"pause-tube", "tn", COUNTED_pause_tube, false, beanstalk_pause_tube},
     {"quit", "", COUNTED, false, NULL},
-    /* A header of a pushed message, whose body must not be run as commands. */
+    /* Headers of a pushed message and of a web page's request, whose bodies must not be run as
+     * commands. Host would not do, because a page can make that line too long to be read. */
     {"Holdfast-Delivery:", "n", COUNTED, false, NULL},
+    {"Accept-Encoding:", "*", COUNTED, false, NULL},
 };
 
 static const struct command *command_named(struct slice name)
@@ -68,8 +70,8 @@ const struct command *beanstalk_command_read(struct slice line, struct words *wo
     unsigned numbers = 0;
 
     *refusal = "UNKNOWN_COMMAND";
-    if (command == NULL) {
-        return NULL;
+    if (command == NULL || command->words[0] == '*') { /* the star takes any words */
+        return command;
     }
     *refusal = "BAD_FORMAT";
     for (const char *kind = command->words; *kind != '\0'; kind++) {

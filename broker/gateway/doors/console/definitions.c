@@ -9,6 +9,8 @@
 #include <string.h>
 
 #define PROBLEMS_SHOWN 3u
+/* Enough for 10,000 queues with a dozen attributes each. The parsed file stays below 50 MiB. */
+#define IMPORT_VALUES_MAX 150000u
 
 struct job {
     struct call *call; /* only the loop uses it */
@@ -117,6 +119,7 @@ static void import(void *ctx, struct worker *w)
     }
     definitions_init(&d, ask, w);
     d.keep_existing = true;
+    d.values_max = IMPORT_VALUES_MAX;
     if (remote_learn_caller(&d) && definitions_prepare(&d, in)) {
         make_changes(job, &d);
     } else {

@@ -260,8 +260,8 @@ static bool hash_credential(struct signing *s)
 
 static void begin_session(struct signing *s, int status, struct slice why)
 {
-    console_throttle_add(&s->all->throttle, s->key,
-                         (status == HF_E_AUTH_FAILED) - s->counted, clock_mono_ms());
+    throttle_add(&s->all->throttle, s->key, (status == HF_E_AUTH_FAILED) - s->counted,
+                 clock_mono_ms());
     if (status != HF_OK) {
         end_sign_in(s, status, why);
     } else if (hash_credential(s) &&
@@ -326,14 +326,14 @@ static void sign_in(struct signing *s)
                 slice_text("enter a user name and password, or a token"));
         return;
     }
-    s->key = console_throttle_key(s->client.host, s->session.user);
-    wait_ms = console_throttle_wait_ms(&s->all->throttle, s->key, now_ms);
+    s->key = throttle_key(s->client.host, s->session.user);
+    wait_ms = throttle_wait_ms(&s->all->throttle, s->key, now_ms);
     if (wait_ms > 0) {
         refuse_throttled(s, wait_ms);
         return;
     }
     s->counted = !logins_has(s->all->logins, s->session.login);
-    console_throttle_add(&s->all->throttle, s->key, s->counted, now_ms);
+    throttle_add(&s->all->throttle, s->key, s->counted, now_ms);
     s->checked = begin_session;
     check_login(s);
 }

@@ -10,7 +10,7 @@
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/console/proxy_login.h"
 #include "broker/gateway/doors/console/sessions.h"
-#include "broker/gateway/doors/console/throttle.h"
+#include "broker/base/throttle.h"
 
 struct sign_ins {
     struct logins *logins;

@@ -123,14 +123,8 @@ storageClassName: {{ include "holdfast.text" . | quote }}
 {{- mulf (trimSuffix $unit $text) (get $units $unit | default 1) | int64 }}
 {{- end }}
 
-{{/* It is empty unless the gateways serve TLS. */}}
+{{/* Where the gateways' certificate comes from: "args", "chart" for the Secret NAME-gateway, or empty for plain HTTP. */}}
 {{- define "holdfast.gatewayTls" -}}
-{{ if toJson .Values.gateway.args | contains "--tls-cert" }}yes{{ end }}
-{{- end }}
-
-{{/* It is empty unless a load balancer publishes the gateways without TLS, and the values do not say that this is meant. */}}
-{{- define "holdfast.publishesPlainHttp" -}}
-{{- if and (eq (toString .Values.gateway.serviceType) "LoadBalancer") (not (include "holdfast.gatewayTls" .)) }}
-{{- if not (toJson .Values.gateway.args | contains "--allow-insecure") }}yes{{ end }}
-{{- end }}
+{{- $args := toJson .Values.gateway.args }}
+{{- if contains "--tls-cert" $args }}args{{ else if not (contains "--allow-insecure" $args) }}chart{{ end }}
 {{- end }}

@@ -18,10 +18,15 @@ spec:
             - {name: archive, mountPath: /srv}
             - {name: backups, mountPath: /backups}
             - {name: tmp, mountPath: /tmp}
+            - {name: metrics, mountPath: /etc/metrics, readOnly: true}
           command: [/bin/sh, -c]
           args:
             - |
               trap exit TERM
+              allow_metrics() {
+                {{- .Files.Get "scripts/metrics.sh" | trimPrefix "# shellcheck shell=sh" | trim | nindent 16 }}
+              }
+              allow_metrics /etc/metrics/token &
               while sleep 1h; do [ ! -d /srv/archive ] || holdfast archive verify /srv/archive; sleep 23h; done &
               wait
         {{- if .Values.archive.enabled }}
@@ -34,6 +39,7 @@ spec:
         {{- include "holdfast.credentials" . | nindent 8 }}
         - {name: backups, persistentVolumeClaim: {claimName: {{ .Release.Name }}-backups}}
         - {name: tmp, emptyDir: {}}
+        - {name: metrics, secret: {secretName: {{ .Release.Name }}-metrics, defaultMode: 0440, optional: true}}
   volumeClaimTemplates:
     - metadata: {name: archive}
       spec:

@@ -1,14 +1,14 @@
 {{- /* This file creates nothing. It stops Helm before any change, if the values are dangerous or cannot be applied. */}}
 {{- $name := .Release.Name }}
 
-{{- /* A Service that is a load balancer already may stay one, so that an upgrade keeps working. NOTES.txt warns of it. */}}
-{{- if include "holdfast.publishesPlainHttp" . }}
-  {{- $service := lookup "v1" "Service" .Release.Namespace (print $name "-gateway") }}
-  {{- if ne (dig "spec" "type" "" $service) "LoadBalancer" }}
-    {{- fail (print
-      "gateway.serviceType=LoadBalancer would publish the gateways without TLS, so tokens and messages could be read on "
-      "the network. Add --tls-cert and --tls-key to gateway.args. If the load balancer is internal or handles TLS "
-      "itself, add --allow-insecure instead.") }}
+{{- /* Gateways of an older chart serve plain HTTP. Their clients would fail if an upgrade changed that unasked. */}}
+{{- if and .Release.IsUpgrade (eq (include "holdfast.gatewayTls" .) "chart") }}
+  {{- $gateway := print $name "-gateway" }}
+  {{- if and (lookup "apps/v1" "Deployment" .Release.Namespace $gateway) (not (lookup "v1" "Secret" .Release.Namespace $gateway)) }}
+    {{- fail (printf (print
+      "The gateways now serve HTTPS, because requests contain tokens, but their Secret %s does not exist. Create it as "
+      "the manual's page about Kubernetes says, and switch their clients to HTTPS. To keep plain HTTP, add "
+      "--allow-insecure to gateway.args instead.") $gateway) }}
   {{- end }}
 {{- end }}
 

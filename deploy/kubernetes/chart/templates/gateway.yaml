@@ -1,4 +1,5 @@
-{{- $name := print .Release.Name "-gateway" -}}
+{{- $name := print .Release.Name "-gateway" }}
+{{- $tls := include "holdfast.gatewayTls" . -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: {{ $name }}}
@@ -40,21 +41,26 @@ spec:
             - --key-secret-file=/etc/holdfast/key-secret
             - --http-listen=[::]:7480
             - --grpc-listen=off
-            - --beanstalk-listen=off
             - --auth
-            - --allow-insecure
+            {{- if eq $tls "chart" }}
+            - --tls-cert=/etc/gateway-tls/tls.crt
+            - --tls-key=/etc/gateway-tls/tls.key
+            {{- end }}
             - --drain-time=10s # The Service still sends requests for a moment after SIGTERM.
             {{- range .Values.gateway.args }}
             - {{ include "holdfast.text" . | quote }}
             {{- end }}
           ports: [{name: http, containerPort: 7480}]
-          {{- $scheme := ternary "HTTPS" "HTTP" (include "holdfast.gatewayTls" . | empty | not) }}
+          {{- $scheme := ternary "HTTPS" "HTTP" (ne $tls "") }}
           readinessProbe: {httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}, periodSeconds: 2, timeoutSeconds: 2}
           livenessProbe: {httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}, failureThreshold: 6}
           resources: {{ toJson .Values.gateway.resources }}
           volumeMounts:
             - {name: login, mountPath: /run/holdfast, readOnly: true}
             - {name: keys, mountPath: /etc/holdfast, readOnly: true}
+            {{- if eq $tls "chart" }}
+            - {name: tls, mountPath: /etc/gateway-tls, readOnly: true}
+            {{- end }}
             {{- if .Values.gateway.secretName }}
             - {name: files, mountPath: /etc/gateway, readOnly: true}
             {{- end }}
@@ -70,6 +76,9 @@ spec:
                   name: {{ include "holdfast.tlsSecret" . }}
                   items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}]
                   optional: true
+        {{- if eq $tls "chart" }}
+        - {name: tls, secret: {secretName: {{ $name }}, defaultMode: 0440}}
+        {{- end }}
         {{- with .Values.gateway.secretName }}
         - {name: files, secret: {secretName: {{ include "holdfast.text" . | quote }}, defaultMode: 0440}}
         {{- end }}

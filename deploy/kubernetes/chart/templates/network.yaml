@@ -37,7 +37,7 @@ spec:
     - {name: {{ quote $key }}, port: {{ $port }}}
     {{- end }}
 ---
-# Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
+# Port 7402 has no TLS, so only Prometheus may reach it. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: {{ quote $name }}}
@@ -51,15 +51,25 @@ spec:
     - ports: [{port: 7402}]
       from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ include "holdfast.text" .Values.monitoring.namespace | quote }}}}}]
 {{- if .Values.monitoring.podMonitor }}
+{{- range $app, $tls := dict $name "" (print $name "-gateway") (include "holdfast.gatewayTls" .) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata: {name: {{ quote $name }}, labels: {{ include "holdfast.texts" (list .Values.monitoring.labels) }}}
+metadata: {name: {{ quote $app }}, labels: {{ include "holdfast.texts" (list $.Values.monitoring.labels) }}}
 spec:
   jobLabel: app
-  selector: {matchExpressions: [{key: app, operator: In, values: [{{ quote $name }}, {{ $name }}-gateway]}]}
+  selector: {matchLabels: {app: {{ quote $app }}}}
   podMetricsEndpoints:
     - port: http
       interval: 5s
+      authorization: {credentials: {name: {{ $name }}-metrics, key: token}}
+      {{- if eq $tls "chart" }}
+      scheme: https
+      tlsConfig: {serverName: {{ $app }}, ca: {secret: {name: {{ $app }}, key: ca.crt}}}
+      {{- else if $tls }}
+      scheme: https
+      tlsConfig: {insecureSkipVerify: true} # The chart knows neither the name nor the CA of this certificate.
+      {{- end }}
       relabelings: [{sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}]
+{{- end }}
 {{- end }}

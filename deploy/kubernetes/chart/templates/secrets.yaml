@@ -33,3 +33,25 @@ data: {tls.crt: {{ b64enc $ca.Cert }}, tls.key: {{ b64enc $ca.Key }}}
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* The gateways have a CA of their own, because the nodes accept every certificate of theirs from a peer. */}}
+{{- $gateway := print $name "-gateway" }}
+{{- if and .Values.bootstrap (eq (include "holdfast.gatewayTls" .) "chart") (not (lookup "v1" "Secret" .Release.Namespace $gateway)) }}
+  {{- $service := printf "%s.%s.svc" $gateway .Release.Namespace }}
+  {{- $names := list "localhost" $gateway (print $gateway "." .Release.Namespace) $service (print $service "." .Values.tls.clusterDomain) }}
+  {{- $ca := genCA (print $gateway " CA") 3650 }}
+  {{- $certificate := genSignedCert $gateway (append .Values.tls.extraAddresses "127.0.0.1") (concat $names .Values.tls.extraNames) 3650 $ca }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: {{ $gateway }}, annotations: {{ $hook }}}
+data: {ca.crt: {{ b64enc $ca.Cert }}, tls.crt: {{ b64enc $certificate.Cert }}, tls.key: {{ b64enc $certificate.Key }}}
+{{- end }}
+
+{{- if and .Values.bootstrap (not (lookup "v1" "Secret" .Release.Namespace (print $name "-metrics"))) }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: {{ $name }}-metrics, annotations: {helm.sh/hook: "pre-install,pre-upgrade", helm.sh/hook-delete-policy: hook-failed}}
+data: {token: {{ randAlphaNum 48 | b64enc | quote }}}
+{{- end }}

@@ -1,5 +1,6 @@
 // Tokens and the verifiers of passwords are made in the browser: only hashes go to the cluster.
 
+const PASSWORD_CHARACTERS_MIN = 12; // A node sees only the verifier, so it cannot check this.
 const ITERATIONS = 100000; // SCRAM_ITERATIONS of proto/scram.h
 const utf8 = (text) => new TextEncoder().encode(text);
 const hex = (bytes) => [...new Uint8Array(bytes)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
@@ -19,6 +20,9 @@ export async function newToken() {
 
 /** The fields of USER_SET for a password, by RFC 5802. */
 export async function verifierOf(password) {
+  if ([...password].length < PASSWORD_CHARACTERS_MIN) {
+    throw new Error(`The password is too short: use at least ${PASSWORD_CHARACTERS_MIN} characters.`);
+  }
   const salt = random(16);
   const plain = await subtle().importKey("raw", utf8(password), "PBKDF2", false, ["deriveKey"]);
   const salted = await subtle().deriveKey(

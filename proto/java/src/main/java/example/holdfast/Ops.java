@@ -606,7 +606,7 @@ public final class Ops {
 
     /**
      * List push targets. They are ordered by queue, and returned in pages. The list includes only queues that
-     * the caller may view. Without receive, a URL lacks its query.
+     * the caller may view. Without receive, a URL has /... instead of its path and query.
      */
     public Wire.PushListReply pushList(Wire.PushListRequest request) {
         return caller.call(request);

@@ -1,5 +1,5 @@
 /* throttle.c: see throttle.h. */
-#include "broker/gateway/doors/console/throttle.h"
+#include "broker/base/throttle.h"
 
 #include "proto/bytes.h"
 #include "proto/secret.h"
@@ -7,6 +7,7 @@
 #include <arpa/inet.h>
 
 #define NETWORK_BYTES 8u
+#define LENIENCE      4
 
 /* `burst` failures are free. After that, one is forgotten every `every_ms`. */
 struct rate {
@@ -17,7 +18,14 @@ struct rate {
 static const struct rate user_rate = {5, 10000};
 static const struct rate address_rate = {30, 2000};
 
-struct throttle_key console_throttle_key(const char *host, const char *user)
+static struct rate rate_of(const struct throttle *t, struct rate strict)
+{
+    return t->is_lenient
+               ? (struct rate){strict.burst * LENIENCE, strict.every_ms / LENIENCE}
+               : strict;
+}
+
+struct throttle_key throttle_key(const char *host, const char *user)
 {
     struct slice address = slice_text(host);
     uint8_t hash[SECRET_HASH_BYTES];
@@ -62,11 +70,11 @@ static int64_t wait_ms(const struct throttle *t, uint64_t key, struct rate rate,
     return over_ms > 0 ? over_ms : 0;
 }
 
-int64_t console_throttle_wait_ms(const struct throttle *t, struct throttle_key key,
-                                 int64_t now_ms)
+int64_t throttle_wait_ms(const struct throttle *t, struct throttle_key key,
+                         int64_t now_ms)
 {
-    int64_t user_ms = wait_ms(t, key.of_user, user_rate, now_ms);
-    int64_t address_ms = wait_ms(t, key.of_address, address_rate, now_ms);
+    int64_t user_ms = wait_ms(t, key.of_user, rate_of(t, user_rate), now_ms);
+    int64_t address_ms = wait_ms(t, key.of_address, rate_of(t, address_rate), now_ms);
 
     return user_ms > address_ms ? user_ms : address_ms;
 }
@@ -78,9 +86,9 @@ static void add(struct throttle *t, uint64_t key, int64_t ms, int64_t now_ms)
     *slot = (struct throttle_slot){key, now_ms + debt_ms(slot, key, now_ms) + ms};
 }
 
-void console_throttle_add(struct throttle *t, struct throttle_key key, int failures,
-                          int64_t now_ms)
+void throttle_add(struct throttle *t, struct throttle_key key, int failures,
+                  int64_t now_ms)
 {
-    add(t, key.of_user, failures * user_rate.every_ms, now_ms);
-    add(t, key.of_address, failures * address_rate.every_ms, now_ms);
+    add(t, key.of_user, failures * rate_of(t, user_rate).every_ms, now_ms);
+    add(t, key.of_address, failures * rate_of(t, address_rate).every_ms, now_ms);
 }
