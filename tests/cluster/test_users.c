@@ -372,6 +372,30 @@ static int ping_as(struct cluster *c, const char *user, const char *password)
     return rc;
 }
 
+static void the_library_revokes_only_with_a_choice(void **state)
+{
+    struct cluster *c = *state;
+    struct hf_options options;
+    struct hf_client *client;
+
+    make_user(c, "liv");
+    expect(c, 0, "", "topic create lost");
+    expect(c, 0, "", "queue create livs");
+    hf_options_init(&options);
+    options.token = root_token;
+    options.timeout_ms = 120000;
+    assert_int_equal(hf_client_open(cluster_addresses(c), &options, &client, NULL), HF_OK);
+    assert_status(hf_grant_set(client, "liv", "l*", HF_RIGHT_MANAGE, NULL), HF_OK);
+    assert_status(hf_grant_set(client, "liv", "livs", HF_RIGHT_RECEIVE, NULL), HF_OK);
+    assert_status(hf_topic_subscribe_where(client, "lost", "livs", NULL, "n > 1", 0, NULL, NULL),
+                  HF_OK);
+    assert_status(hf_grant_set(client, "liv", "l*", 0, NULL), HF_E_HAS_DEPENDENTS);
+    assert_status(hf_grant_set_with(client, "liv", "l*", 0, HF_REMOVE_DEPENDENTS, NULL), HF_OK);
+    assert_status(hf_topic_unsubscribe(client, "lost", "livs", NULL), HF_E_NOT_FOUND);
+    hf_client_close(client);
+    cluster_agree(c);
+}
+
 static void a_slow_client_learns_why_its_login_fails(void **state)
 {
     struct cluster *c = *state;
@@ -442,6 +466,7 @@ int main(void)
         cluster_unit_test(a_user_has_its_own_limit_of_connections),
         cluster_unit_test(policies_are_for_administrators),
         cluster_unit_test(users_survive),
+        cluster_unit_test(the_library_revokes_only_with_a_choice),
         cluster_unit_test(a_slow_client_learns_why_its_login_fails),
         cluster_unit_test(administrators_leave_a_trace),
     };
