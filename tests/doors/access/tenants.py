@@ -21,7 +21,7 @@ from servers import (
     root,
     sqs,
 )
-from support import FUTURE_MS, FUTURE_YEAR, PATIENCE, node_metrics
+from support import FUTURE_MS, FUTURE_YEAR, PATIENCE, node_metrics, until
 
 # A search finds a queue only after the next sample, so these are created before any test runs.
 SEARCHED = ["mine-found", "theirs-found"]
@@ -68,9 +68,11 @@ class Expiry(unittest.TestCase):
         new_user("expiring")  # its key never expires
         self.assertEqual((series(), listed()), ([], "expiring  (no password)"))
         soon_ms = FUTURE_MS + 40 * 86_400_000
-        for name, expires_ms in ("expired", 10**12), ("later", soon_ms + 1000), ("soon", soon_ms):
+        brief_ms = int(time.time() * 1000) + 3000
+        for name, expires_ms in ("expired", brief_ms), ("later", soon_ms + 1000), ("soon", soon_ms):
             root("TOKEN_CREATE", user="expiring", name=name, hash=name.encode().zfill(32), expires_at=expires_ms)
         name = 'holdfast_token_expires_seconds{user="expiring",token='
+        until(lambda: not any('"expired"' in line for line in series()), "the first token has expired")
         self.assertEqual(series(), [f'{name}"soon"}} {soon_ms // 1000}'])
         self.assertIn(f"a token expires {FUTURE_YEAR}-02-", listed())
         self.assertEqual(json.loads(listed("--json"))["token_expires_at"], soon_ms)
