@@ -54,6 +54,9 @@ async function* queues() {
   yield tab("ready")("Resume", "pause", "Resumed");
   yield tab("ready")("Purge", "queue-purge", "Deleted 1 message", { confirmed: queue });
   await fill(queue, 2, { group: "ann" });
+  const [{ receipt }] = (await call("receive", { queues: [queue] })).messages;
+  await call("settle", { queue, kind: "release", entries: [{ receipt, delay: "1h", pause_group: true }] });
+  yield tab("groups&group=ann")("Resume the group", "queue-resume-group", "Resumed ann");
   yield tab("groups&group=ann")("Purge the group", "queue-purge-group", "Deleted 2 messages", { confirmed: "ann" });
   yield tab("settings")("Change", "queue-set", "Changed max_failures", { value: " 7 " }, { beside: "max_failures" });
   yield tab("settings")("Add a label", "queue-set", "is set", { label: "owner", text: "ann" });

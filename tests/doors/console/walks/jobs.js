@@ -151,3 +151,20 @@ exports.slower_jobs_are_seen_in_four_clicks = async (reader) => {
   });
   await remove(reader, queue);
 };
+
+exports.each_kind_has_its_counts_and_one_without_a_worker_is_named = async (reader) => {
+  const queue = "jobs/kinds";
+  await call("queue-create", { queue, attributes: { retry_initial: "1h" } });
+  await fill(queue, 3, { tag: MARKUP });
+  await consume(queue, 2, "ack");
+  await consume(queue, 1, "fail", "timeout");
+  await fill(queue, 1, { tag: "resize" });
+  const worker = call("receive", { queues: [queue], filter: "mail", wait: "60s" });
+  await until(async () => (await call("explain", { queue })).unserved);
+  await reader.open(`queue/${queue}?tab=kinds`, "No worker takes the kind resize.");
+  assert.deepEqual((await reader.texts("[data-key=Kinds] td")).slice(0, 3), [MARKUP, "2", "1"]);
+  await reader.inspect();
+  await fill(queue, 1, { tag: "mail" });
+  await worker;
+  await remove(reader, queue);
+};

@@ -3,7 +3,7 @@ import { bulk, inSteps } from "./bulk.js";
 import { call, may } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
-import { count, some, span } from "./format.js";
+import { count, some, span, time } from "./format.js";
 import { messages } from "./messages.js";
 import { badge, button, choice, filter, notice, PAGE_ROWS, soft, table } from "./parts.js";
 import { refresh, varied } from "./route.js";
@@ -40,6 +40,11 @@ async function purge(queue, group) {
 const nameOf = ({ group, group_base64 }) =>
   group === undefined ? `${group_base64} (base64)` : node("a", { href: varied({ group }) }, group);
 
+const waitOf = ({ paused_until, rate_limited_until }) => [
+  paused_until && [" ", badge("paused", "warn"), " until ", time(paused_until)],
+  rate_limited_until && [" ", badge("at its rate limit")],
+];
+
 const groupTable = (items, none) =>
   table({
     label: "Groups",
@@ -47,7 +52,7 @@ const groupTable = (items, none) =>
     key: "key",
     none,
     columns: [
-      ["Group", (one) => [nameOf(one), one.rate_limited_until && [" ", badge("at its rate limit")]], "long"],
+      ["Group", (one) => [nameOf(one), waitOf(one)], "long"],
       ["Ready", ({ ready }) => count(ready), "number"],
       ["Leased", ({ leased }) => count(leased), "number"],
       ["Retrying", ({ retrying }) => count(retrying), "number"],
@@ -60,9 +65,11 @@ const controls = (...more) => node("div", { class: "row filters" }, filter("Grou
 
 async function oneGroup(queue, { group, state, after }) {
   const { items } = await largest(queue.name, group);
+  const resume = () => call("queue-resume-group", { queue: queue.name, group }).then(() => `Resumed ${group}.`);
   return [
     controls(
       choice("Messages", "state", STATES),
+      may("manage", queue.name) && items[0]?.paused_until && button("Resume the group", resume),
       may("manage", queue.name) && button("Purge the group", () => purge(queue.name, group), "danger"),
     ),
     groupTable(items, "This group has no messages, apart from any delayed ones."),

@@ -108,12 +108,13 @@ function attemptList({ attempts = [], deliveries = 0, state }) {
   );
 }
 
-/** The state of a job in a sentence, then its progress, result and attempts. */
+/** The state of a job in a sentence, then its progress, checkpoint, result and attempts. */
 export function statusParts(job) {
-  const [progress, result] = [textOf(job, "progress"), textOf(job, "result")];
+  const [progress, checkpoint, result] = ["progress", "checkpoint", "result"].map((field) => textOf(job, field));
   return [
     node("p", { class: "job-state" }, stateBadge(job), " ", summary(job), "."),
     progress && block("Progress", progress, "progress"),
+    checkpoint && block("Checkpoint", checkpoint),
     result !== undefined && block("Result", indented(result) || "(empty)", "result"),
     attemptList(job),
   ];

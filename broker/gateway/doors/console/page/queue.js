@@ -15,6 +15,7 @@ import { frozenNotice, thawButton } from "./frozen.js";
 import { fullBudgetsOf, fullQueue } from "./full.js";
 import { groups } from "./groups.js";
 import { historyOf, paceOf, plots, withRates } from "./history.js";
+import { kinds, unservedNotice } from "./kinds.js";
 import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
 import { button, card, cards, facts, link, notice, tabBar } from "./parts.js";
@@ -38,7 +39,7 @@ const TABS = {
   "Dead letters": { dead: "By error", parked: "Parked" },
   Bundles: { bundles: "" },
   Finished: { finished: "Jobs", acked: "Kept for replay" },
-  History: { history: "Charts", totals: "Totals", contents: "Contents" },
+  History: { history: "Charts", totals: "Totals", kinds: "Kinds", contents: "Contents" },
   Delivery: { push: "Push", clients: "Clients", topics: "Topics" },
   Settings: { settings: "" },
 };
@@ -177,6 +178,7 @@ function viewsOf(queue, chosen, withBundles) {
     clients: may("cluster") && clients,
     recurring: (reads || may("manage", name)) && rules,
     totals,
+    kinds: reads && kinds,
     contents: !frozen_at && contents,
     topics: topicsOf,
     settings,
@@ -259,7 +261,8 @@ export async function queue(name, view) {
   ]);
   const tabs = viewsOf(one, view.tab, withBundles);
   const tab = tabs.has(view.tab) ? view.tab : openingTab(one, tabs);
-  const [moving, content] = await Promise.all([
+  const [unserved, moving, content] = await Promise.all([
+    tabs.has("kinds") && unservedNotice(one),
     tabs.has("recurring") && redrives(one),
     tabs.get(tab)({ ...one, history, target }, { ...view, tab }),
   ]);
@@ -283,6 +286,7 @@ export async function queue(name, view) {
     content: [
       notices(one),
       fullQueue(one),
+      unserved,
       budgets,
       !(target && tab === "push") && ((target && pushTrouble(target)) || rateNotice(one)),
       figures(one, history),

@@ -10,6 +10,7 @@ const INSTEAD = Object.entries({
   "failed list --retrying": "open Retrying under Scheduled",
   "failed list": "open Dead letters",
   replay: "click Deliver again",
+  "queue resume --group": "open the group under Groups, and click Resume the group",
   "queue resume": "click Resume",
   "push show": "open Push under Delivery",
   "push resume": "click Resume push or Try now under Delivery",
@@ -26,7 +27,8 @@ function withButtons(text) {
   return text
     .replace(/ \((?:--[a-z-]+|holdfast [^)]*)\)/g, "")
     .replace(/(\b(?:run|use|see|or|with) )'holdfast ([^']*)'/g, (whole, verb, command) => {
-      const instead = INSTEAD.find(([start]) => command.startsWith(start))?.[1];
+      const words = command.replace(/^queue resume \S+ /, "queue resume "); // without the queue's name
+      const instead = INSTEAD.find(([start]) => words.startsWith(start))?.[1];
       return instead ? `${{ "or ": "or ", "with ": "when you " }[verb] ?? ""}${instead}` : whole;
     });
 }
