@@ -24,6 +24,21 @@ static void put_number(json_t *object, const char *name, int64_t number)
     }
 }
 
+static void put_unserved(json_t *object, const struct op_explain_reply *r)
+{
+    json_t *list = r->unserved_count > 0 ? json_array() : NULL;
+
+    for (uint32_t i = 0; i < r->unserved_count; i++) {
+        json_t *kind = json_object();
+
+        format_json_bytes(kind, "tag", client_bytes(r->unserved[i].tag));
+        (void)json_array_append_new(list, kind);
+    }
+    if (list != NULL) {
+        (void)json_object_set_new(object, "unserved", list);
+    }
+}
+
 static void show(const struct tool *t, const struct op_explain_reply *r)
 {
     json_t *object;
@@ -47,6 +62,7 @@ static void show(const struct tool *t, const struct op_explain_reply *r)
     format_json_bytes(object, "user", client_bytes(r->user));
     format_json_bytes(object, "moved_to", client_bytes(r->moved_to));
     format_json_bytes(object, "last_error", client_bytes(r->last_error));
+    put_unserved(object, r);
     tool_print(object);
 }
 

@@ -394,14 +394,17 @@ int tool_job_checkpoint(struct tool *t)
     unsigned char receipt[HF_RECEIPT_BYTES];
     struct hf_error error;
 
-    if (queue == NULL || lease_ms <= 0 || !format_read_receipt(getenv("HOLDFAST_RECEIPT"), receipt)) {
-        return tool_usage(t, "only a command that 'holdfast worker' runs has a job to save");
+    if (queue == NULL || lease_ms <= 0 ||
+        !format_read_receipt(getenv("HOLDFAST_RECEIPT"), receipt)) {
+        return tool_usage(
+            t, "only a command that 'holdfast worker' runs has a job to save");
     }
     if (tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_extend_with_checkpoint(t->client, queue, hf_data(receipt, sizeof receipt), lease_ms,
-                                  hf_text(t->words[0]), NULL, &error) != HF_OK) {
+    if (hf_extend_with_checkpoint(t->client, queue, hf_data(receipt, sizeof receipt),
+                                  lease_ms, hf_text(t->words[0]), NULL,
+                                  &error) != HF_OK) {
         return tool_refused(t, queue, &error);
     }
     return spawn_worker_is_stopping() ? SPAWN_EXIT_RELEASE : TOOL_DONE;

@@ -60,7 +60,8 @@ struct hf_bytes hf_job_checkpoint(const struct hf_jobs *jobs, size_t which)
 {
     const struct op_reply *reply = &((const struct client_answer *)jobs)->reply;
 
-    (void)which; /* Only a list has several jobs, and those have all left their queue. */
+    (void)
+        which; /* Only a list has several jobs, and those have all left their queue. */
     return reply->op != OP_JOB_LIST && reply->job.job != NULL
                ? client_bytes(reply->job.job->checkpoint)
                : hf_data(NULL, 0);

@@ -192,7 +192,8 @@ static void on_saved(void *ctx, const struct hf_error *error,
 /* It is a request of its own, because its rejection need not mean that the lease is lost. */
 int hf_consumer_save_checkpoint(struct hf_consumer *c, struct hf_bytes receipt,
                                 struct hf_bytes checkpoint,
-                                void (*done)(void *ctx, const struct hf_error *error), void *ctx)
+                                void (*done)(void *ctx, const struct hf_error *error),
+                                void *ctx)
 {
     struct held *h = client_consumer_find(c, receipt);
     const struct client_settle_flags flags = {
@@ -210,11 +211,13 @@ int hf_consumer_save_checkpoint(struct hf_consumer *c, struct hf_bytes receipt,
     if (s == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    *s = (struct saving){.consumer = c, .done = done, .ctx = ctx, .receipt_len = h->receipt_len};
+    *s = (struct saving){
+        .consumer = c, .done = done, .ctx = ctx, .receipt_len = h->receipt_len};
     memcpy(s->receipt, h->receipt, h->receipt_len);
     const struct hf_settle_entry entry = renewal_entry(h);
 
-    rc = client_settle_begin(c->client, c->queue, HF_EXTEND, &entry, 1, flags, on_saved, s, NULL);
+    rc = client_settle_begin(c->client, c->queue, HF_EXTEND, &entry, 1, flags, on_saved,
+                             s, NULL);
     if (rc != HF_OK) {
         free(s);
         return rc;

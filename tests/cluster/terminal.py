@@ -80,6 +80,9 @@ class Examples(unittest.TestCase):
             self.settle_one("ack")
         if command == "job retry":
             self.settle_one("park", key="order-19")
+        if command == "job checkpoint":
+            fill("long", 1)
+            line = f"holdfast worker long --until-empty --check -- {line}"
         if command == "bundle release":
             tool("bundle open mail news-6")
             tool("bundle close mail news-6")

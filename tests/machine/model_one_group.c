@@ -124,7 +124,8 @@ bool model_resume_group(struct model *m, const struct op_request *q,
     if (queue >= 0) {
         model_rate_pause(m, queue, model_group_of(q->queue_resume_group.group), 0);
     }
-    return model_same_status(m, reply->error.status, queue >= 0 ? HF_OK : HF_E_QUEUE_NOT_FOUND);
+    return model_same_status(m, reply->error.status,
+                             queue >= 0 ? HF_OK : HF_E_QUEUE_NOT_FOUND);
 }
 
 /* ---- the reads ---- */
@@ -132,7 +133,8 @@ bool model_resume_group(struct model *m, const struct op_request *q,
 static struct op_group_info expected_info(const struct episode *e, int queue, int group)
 {
     const struct model *m = &e->model;
-    struct op_group_info info = {.paused_until = m->queues[queue].rates[group].paused_until_ms};
+    struct op_group_info info = {.paused_until =
+                                     m->queues[queue].rates[group].paused_until_ms};
 
     for (const struct model_message *msg = m->messages; msg < m->messages + m->count;
          msg++) {

@@ -40,7 +40,8 @@ bool model_rate_allows(const struct model *m, int queue, int group)
     const struct model_queue *q = &m->queues[queue];
 
     return q->rates[group].paused_until_ms == 0 &&
-           (step_ns(&q->config, group) == 0 || next_ns(m, q, group) <= m->now_ms * NS_PER_MS);
+           (step_ns(&q->config, group) == 0 ||
+            next_ns(m, q, group) <= m->now_ms * NS_PER_MS);
 }
 
 static int64_t ceil_ms(int64_t ns)
@@ -49,7 +50,8 @@ static int64_t ceil_ms(int64_t ns)
 }
 
 /* A group waits, or its bucket is kept until the whole second after it is full. */
-static void plan_rate(const struct model *m, int queue, int group, struct model_queue *q)
+static void plan_rate(const struct model *m, int queue, int group,
+                      struct model_queue *q)
 {
     struct model_rate *r = &q->rates[group];
     int64_t full_ms = ceil_ms(stored_next_ns(q, group) + depth_ns(&q->config, group));

@@ -51,7 +51,8 @@ static void serve_tags(struct survey *v, struct slice filter, bool whole)
     v->last_filter = filter;
     v->compared_bytes += (uint64_t)filter.len * found->unserved_count;
     for (uint32_t i = 0;
-         !whole && v->compared_bytes <= COMPARED_BYTES_MAX && i < found->unserved_count; i++) {
+         !whole && v->compared_bytes <= COMPARED_BYTES_MAX && i < found->unserved_count;
+         i++) {
         if (!filter_takes(filter, found->unserved[i].tag)) {
             found->unserved[kept++] = found->unserved[i];
         }
@@ -317,7 +318,8 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
     v.held = e.message.state == MESSAGE_LEASED ? &e.message
              : e.other.state == MESSAGE_LEASED ? &e.other
                                                : NULL;
-    v.found.unserved = arena_get(&d->arena, e.ready_tag_count * sizeof *v.found.unserved);
+    v.found.unserved =
+        arena_get(&d->arena, e.ready_tag_count * sizeof *v.found.unserved);
     for (uint32_t i = 0; v.found.unserved != NULL && i < e.ready_tag_count; i++) {
         v.found.unserved[v.found.unserved_count++].tag = e.ready_tags[i];
     }

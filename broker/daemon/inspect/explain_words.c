@@ -258,7 +258,8 @@ static void say_remedy(struct words *w, const struct explain_message *message)
 static void say_filter_mismatch(struct words *w, const struct explain_message *message)
 {
     if (message->tag.len > 0) {
-        say_text(w, "no worker takes its kind: the tag \"", message->tag, "\" matches no consumer's filter");
+        say_text(w, "no worker takes its kind: the tag \"", message->tag,
+                 "\" matches no consumer's filter");
     } else {
         say(w, "every consumer filters by tag, and %s has none",
             is_of_queue(w) ? "the first" : "it");
@@ -463,8 +464,10 @@ static void say_group_paused(struct words *w)
 {
     say_ready_but(w, true);
     say_time(w, " is paused until ", w->e->until_ms);
-    say_text(w, ", because one of its jobs asked for that. To end the pause, run "
-                "'holdfast queue resume ", w->op->queue, "");
+    say_text(w,
+             ", because one of its jobs asked for that. To end the pause, run "
+             "'holdfast queue resume ",
+             w->op->queue, "");
     say_text(w, " --group ", w->e->group, "'.");
 }
 
@@ -751,9 +754,9 @@ static void say_unserved(struct words *w)
 {
     const struct explain_consumers *c = w->consumers;
 
-    if (c->unserved_count == 0 || (c->unserved_count == 1 &&
-                                   w->e->reason == EXPLAIN_FILTER_MISMATCH &&
-                                   slice_equal(c->unserved[0].tag, w->e->message.tag))) {
+    if (c->unserved_count == 0 ||
+        (c->unserved_count == 1 && w->e->reason == EXPLAIN_FILTER_MISMATCH &&
+         slice_equal(c->unserved[0].tag, w->e->message.tag))) {
         return;
     }
     say(w, " No worker takes the kind%s", plural(c->unserved_count));

@@ -110,7 +110,8 @@ uint32_t machine_search_records(struct machine *m, uint32_t queue, uint32_t max,
     const bool compares =
         check != NULL && (check->checker.data != NULL || check->user.data != NULL);
     const struct queue *q = queue_find_number(&m->queues, queue);
-    uint32_t records = filter_cost_bytes(filter) / FILTER_BYTES_PER_RECORD + body_records(q, max);
+    uint32_t records =
+        filter_cost_bytes(filter) / FILTER_BYTES_PER_RECORD + body_records(q, max);
 
     if (compares && q != NULL) {
         records += at_most(q->ready, CHECKS_SKIPPED) / COMPARED_PER_RECORD;

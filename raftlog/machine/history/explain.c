@@ -628,8 +628,9 @@ static void find_ready_tags(struct explaining *x)
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         bytes_put_u32(prefix, numbers[i]);
         tag = (struct slice){0};
-        while (tags_next(x->m, TREE_TAGGED, slice_of(prefix, sizeof prefix), copy, &tag) &&
-               note_ready_tag(x, tag)) {
+        while (
+            tags_next(x->m, TREE_TAGGED, slice_of(prefix, sizeof prefix), copy, &tag) &&
+            note_ready_tag(x, tag)) {
         }
     }
     tag = (struct slice){0};

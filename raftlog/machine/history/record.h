@@ -45,7 +45,7 @@ enum history_kind {
 #define HISTORY_ERROR_BYTES    512U
 #define HISTORY_ATTEMPT_BYTES  (17U + 2U + LIMIT_ACTOR + 2U + HISTORY_ERROR_BYTES)
 #define HISTORY_ATTEMPTS_BYTES ((size_t)LIMIT_JOB_ATTEMPTS * HISTORY_ATTEMPT_BYTES)
-#define HISTORY_NOTES_BYTES \
+#define HISTORY_NOTES_BYTES                                                            \
     (5U + 2U + LIMIT_PROGRESS + 2U + HISTORY_ATTEMPTS_BYTES + 2U + LIMIT_CHECKPOINT)
 
 /* The slices of these structs borrow from the value that they were decoded from. */

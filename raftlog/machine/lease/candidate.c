@@ -850,10 +850,11 @@ int candidate_verify(struct machine *m, struct store_view *view, char *why, size
     return rc;
 }
 
-bool candidate_next_tag(struct machine *m, const struct queue *q, uint8_t copy[LIMIT_TAG],
-                        struct slice *tag)
+bool candidate_next_tag(struct machine *m, const struct queue *q,
+                        uint8_t copy[LIMIT_TAG], struct slice *tag)
 {
     uint8_t key[CANDIDATE_KEY_MAX];
 
-    return tags_next(m, TREE_HEAD, kind_prefix(key, q->number, KIND_CANDIDATE), copy, tag);
+    return tags_next(m, TREE_HEAD, kind_prefix(key, q->number, KIND_CANDIDATE), copy,
+                     tag);
 }

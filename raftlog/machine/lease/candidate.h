@@ -111,7 +111,7 @@ int candidate_verify(struct machine *m, struct store_view *view, char *why,
                      size_t size);
 
 /* As tags_next, for the tags of the queue's candidates. */
-bool candidate_next_tag(struct machine *m, const struct queue *q, uint8_t copy[LIMIT_TAG],
-                        struct slice *tag);
+bool candidate_next_tag(struct machine *m, const struct queue *q,
+                        uint8_t copy[LIMIT_TAG], struct slice *tag);
 
 #endif

@@ -38,7 +38,8 @@ static void add_figures(const struct listing *l, const struct group *g,
     info->leased += g->leased;
     info->retrying += g->waiting;
     info->parked += g->parked;
-    info->rate_limited_until = MAX(info->rate_limited_until, paused_ms == 0 ? until_ms : 0);
+    info->rate_limited_until =
+        MAX(info->rate_limited_until, paused_ms == 0 ? until_ms : 0);
     info->paused_until = MAX(info->paused_until, paused_ms);
     if (group_select_first_ready(l->m, l->q, g, &first)) {
         info->oldest_ready_ms =

@@ -22,7 +22,8 @@ struct record {
     struct bucket bucket;
     uint32_t generation;
     int64_t due_ms; /* 0 = there is no record */
-    int64_t paused_until_ms; /* 0 = not paused. A FIRE ends the pause, as it does any wait. */
+    int64_t
+        paused_until_ms; /* 0 = not paused. A FIRE ends the pause, as it does any wait. */
     bool waits;
     bool is_charged;
 };
@@ -64,7 +65,8 @@ static struct slice timer_name(struct slice key)
 
 static bool has_length_of_bucket(struct slice value)
 {
-    return value.len == GROUP_RATE_RECORD_BYTES || value.len == GROUP_RATE_RECORD_BYTES_MAX;
+    return value.len == GROUP_RATE_RECORD_BYTES ||
+           value.len == GROUP_RATE_RECORD_BYTES_MAX;
 }
 
 bool group_rate_is_sound(struct slice key, struct slice value)
@@ -75,7 +77,8 @@ bool group_rate_is_sound(struct slice key, struct slice value)
     }
     return key.data[4] == KIND_BUCKET && key.len <= 5 + LIMIT_GROUP &&
            has_length_of_bucket(value) &&
-           bytes_get_i64(value.data) >= (value.len == GROUP_RATE_RECORD_BYTES ? 1 : 0) &&
+           bytes_get_i64(value.data) >=
+               (value.len == GROUP_RATE_RECORD_BYTES ? 1 : 0) &&
            bytes_get_i64(value.data) < INT64_MAX / 2 &&
            bytes_get_i64(value.data + 20) > 0;
 }
@@ -202,8 +205,8 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
                     const struct record *was, const struct record *r)
 {
     static const uint8_t nothing[1];
-    uint8_t at[GROUP_RATE_RECORD_BYTES_MAX] = {[28] = (r->waits ? BIT_WAITS : 0) |
-                                                      (r->is_charged ? BIT_CHARGED : 0)};
+    uint8_t at[GROUP_RATE_RECORD_BYTES_MAX] = {
+        [28] = (r->waits ? BIT_WAITS : 0) | (r->is_charged ? BIT_CHARGED : 0)};
     uint8_t key[KEY_BYTES_MAX];
 
     if (r->due_ms == 0) {
@@ -215,7 +218,8 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
         bytes_put_i64(at + 20, r->due_ms);
         bytes_put_i64(at + 29, r->paused_until_ms);
         store_put(m->store, TREE_GROUP_RATE, bucket_key(key, q->number, name),
-                  slice_of(at, r->paused_until_ms != 0 ? sizeof at : GROUP_RATE_RECORD_BYTES));
+                  slice_of(at, r->paused_until_ms != 0 ? sizeof at
+                                                       : GROUP_RATE_RECORD_BYTES));
     }
     q->rate.groups_waiting = q->rate.groups_waiting - was->waits + r->waits;
     q->record_bytes += charge_of_bucket(r, name.len);
@@ -251,7 +255,9 @@ uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice 
 {
     const struct record r = load(m, q, name);
 
-    return r.paused_until_ms != 0 ? 0 : bucket_room(r.bucket, rule_of(&q->config), m->now_ms);
+    return r.paused_until_ms != 0
+               ? 0
+               : bucket_room(r.bucket, rule_of(&q->config), m->now_ms);
 }
 
 int64_t group_rate_waits_until(struct machine *m, const struct queue *q,
@@ -342,16 +348,19 @@ bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget)
 
 /* ---- pauses ---- */
 
-int64_t group_rate_paused_until(struct machine *m, const struct queue *q, struct slice name)
+int64_t group_rate_paused_until(struct machine *m, const struct queue *q,
+                                struct slice name)
 {
     return q->rate.groups_waiting > 0 ? load(m, q, name).paused_until_ms : 0;
 }
 
-int64_t group_rate_pause(struct machine *m, struct queue *q, struct slice name, int64_t until_ms)
+int64_t group_rate_pause(struct machine *m, struct queue *q, struct slice name,
+                         int64_t until_ms)
 {
     const struct record was = load(m, q, name);
-    const struct record r = record_for(
-        m, q, was.bucket, until_ms > was.paused_until_ms ? until_ms : was.paused_until_ms);
+    const struct record r =
+        record_for(m, q, was.bucket,
+                   until_ms > was.paused_until_ms ? until_ms : was.paused_until_ms);
 
     renew(m, q, name, &was, &r);
     return r.paused_until_ms;
@@ -401,7 +410,8 @@ static int check_record(void *ctx, struct slice key, struct slice value)
         r.waits ? machine_mix(1, c->queue) : 0; /* one sum checks every queue */
     return q != NULL &&
                    (r.generation <= q->rate.group_generation || may_have_wrapped(q)) &&
-                   (r.paused_until_ms == 0 || (r.waits && r.due_ms == r.paused_until_ms)) &&
+                   (r.paused_until_ms == 0 ||
+                    (r.waits && r.due_ms == r.paused_until_ms)) &&
                    (r.waits || r.generation != q->rate.group_generation ||
                     bucket_room(r.bucket, rule_of(&q->config), c->m->now_ms) > 0) &&
                    store_get(c->m->store, TREE_GROUP_RATE,

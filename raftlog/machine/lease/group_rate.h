@@ -25,7 +25,7 @@
 
 #include "raftlog/machine/state.h"
 
-#define GROUP_RATE_RECORD_BYTES 29u
+#define GROUP_RATE_RECORD_BYTES     29u
 #define GROUP_RATE_RECORD_BYTES_MAX 37u
 /* The length of a timer's key without the group's name. */
 #define GROUP_RATE_TIMER_BYTES 17u
@@ -37,9 +37,11 @@ uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice 
 int64_t group_rate_waits_until(struct machine *m, const struct queue *q,
                                struct slice name);
 /* When the pause of the group ends; 0: it is not paused. */
-int64_t group_rate_paused_until(struct machine *m, const struct queue *q, struct slice name);
+int64_t group_rate_paused_until(struct machine *m, const struct queue *q,
+                                struct slice name);
 /* Pause the group until at least this time, which is in the future. Returns when the pause ends. */
-int64_t group_rate_pause(struct machine *m, struct queue *q, struct slice name, int64_t until_ms);
+int64_t group_rate_pause(struct machine *m, struct queue *q, struct slice name,
+                         int64_t until_ms);
 /* Count one delivery. The caller then updates the group. */
 void group_rate_charge(struct machine *m, struct queue *q, struct slice name);
 /* Take back the delivery that was counted at `taken_ms`. This may open the group. */

@@ -51,7 +51,8 @@ static uint32_t seek(const struct kind_counts *c, uint32_t queue, struct slice t
         const uint32_t middle = (low + high) / 2;
         const struct kind *kind = &c->kinds[middle];
 
-        if (kind->queue != queue ? kind->queue < queue : slice_compare(tag_of(kind), tag) < 0) {
+        if (kind->queue != queue ? kind->queue < queue
+                                 : slice_compare(tag_of(kind), tag) < 0) {
             low = middle + 1;
         } else {
             high = middle;
@@ -126,8 +127,8 @@ static void count(struct machine *m, const struct kind *attempt)
     kind->run_ms += attempt->run_ms;
 }
 
-void kind_counts_add(struct machine *m, const struct queue *q, uint64_t id, const struct slot *slot,
-                     enum kind_outcome outcome, int64_t run_ms)
+void kind_counts_add(struct machine *m, const struct queue *q, uint64_t id,
+                     const struct slot *slot, enum kind_outcome outcome, int64_t run_ms)
 {
     struct kind_counts *c = m->kinds;
     struct slice tag;
@@ -172,8 +173,8 @@ uint64_t machine_kinds_uncounted(const struct machine *m)
     return m->kinds->uncounted;
 }
 
-void machine_queue_kinds(struct machine *m, const struct op_queue_kinds *op, struct arena *arena,
-                         struct op_reply *reply)
+void machine_queue_kinds(struct machine *m, const struct op_queue_kinds *op,
+                         struct arena *arena, struct op_reply *reply)
 {
     const struct queue *q = queue_find(&m->queues, op->queue);
     struct op_queue_kinds_reply *out = &reply->queue_kinds;

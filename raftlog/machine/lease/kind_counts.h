@@ -14,8 +14,9 @@
 enum kind_outcome { KIND_SUCCEEDED, KIND_FAILED, KIND_NEITHER };
 
 /* An attempt has ended, and the message still has its record. `run_ms` is -1 if it was no run. */
-void kind_counts_add(struct machine *m, const struct queue *q, uint64_t id, const struct slot *slot,
-                     enum kind_outcome outcome, int64_t run_ms);
+void kind_counts_add(struct machine *m, const struct queue *q, uint64_t id,
+                     const struct slot *slot, enum kind_outcome outcome,
+                     int64_t run_ms);
 
 /* The attempts that a transaction ends count only if it succeeds. */
 void kind_counts_begin_tx(struct machine *m);

@@ -158,6 +158,32 @@ static void pause_queues(void)
     }
 }
 
+/* Each group opens, and has a message with every index. */
+static void resume_groups(void)
+{
+    const struct slice queue =
+        scene_queue(slice_text("q"), "group_order=none fair=group");
+
+    for (uint32_t i = 0; scene_has_room(); i++) {
+        struct op_send_entry *entry =
+            scene_messages(1, (struct shape){.indexed = true});
+        struct op_settle_entry pause = {.delay = {true, 3600000}, .pause_group = true};
+        struct slice name = queue;
+
+        entry->group = scene_name("g", i);
+        (void)scene_apply(
+            REQUEST(SEND, send, .queue = queue, .entries = entry, .count = 1));
+        pause.receipt = scene_apply(REQUEST(RECEIVE, receive, .queues = &name,
+                                            .queue_count = 1, .max = 1))
+                            ->receive.messages->receipt;
+        (void)scene_apply(REQUEST(SETTLE, settle, .queue = queue,
+                                  .kind = SETTLE_RELEASE, .entries = &pause,
+                                  .count = 1));
+        scene_add(REQUEST(QUEUE_RESUME_GROUP, queue_resume_group, .queue = queue,
+                          .group = entry->group));
+    }
+}
+
 static void create_many_queues(const char *settings)
 {
     for (uint32_t i = 0; i + 1 < LIMIT_QUEUES; i++) {
@@ -298,6 +324,7 @@ const struct scenario queue_scenarios[] = {
     {OP_QUEUE_PURGE, "large acked messages", purge_large_acked},
     {OP_QUEUE_PURGE_GROUP, "indexed messages", purge_group},
     {OP_PAUSE, "many queues", pause_queues},
+    {OP_QUEUE_RESUME_GROUP, "many groups", resume_groups},
     {OP_FREEZE, "features, 100,000 queues", freeze_features},
     {OP_THAW, "the dead-letter queue of 100,000 queues", thaw_dead_letter_queue},
     {COMMAND_FIRE, "a deleted frozen queue", discard_frozen_queue},

@@ -9,7 +9,8 @@
 #define HOUR_MS  3600000
 
 static const struct op_reply *log_settle(struct rig *r, enum settle_kind kind,
-                                           enum isolation isolation, struct op_settle_entry entry)
+                                         enum isolation isolation,
+                                         struct op_settle_entry entry)
 {
     const struct op_request request = {.op = OP_SETTLE,
                                        .settle = {.queue = slice_text("q"),
@@ -32,8 +33,9 @@ static struct op_settle_result settle_with(struct rig *r, enum settle_kind kind,
 
 static int save(struct rig *r, struct slice receipt, const char *checkpoint)
 {
-    const struct op_settle_entry entry = {
-        .receipt = receipt, .delay = {true, LEASE_MS}, .checkpoint = slice_text(checkpoint)};
+    const struct op_settle_entry entry = {.receipt = receipt,
+                                          .delay = {true, LEASE_MS},
+                                          .checkpoint = slice_text(checkpoint)};
 
     return settle_with(r, SETTLE_EXTEND, entry).error.status;
 }
@@ -61,8 +63,9 @@ static struct op_message resume(struct rig *r, const char *checkpoint)
     const struct op_message job = reply->receive.messages[0];
 
     assert_true(slice_equal(job.checkpoint, slice_text(checkpoint)));
-    (void)log_settle(r, SETTLE_EXTEND, ISOLATION_BEGIN,
-                       (struct op_settle_entry){.receipt = job.receipt, .delay = {true, LEASE_MS}});
+    (void)log_settle(
+        r, SETTLE_EXTEND, ISOLATION_BEGIN,
+        (struct op_settle_entry){.receipt = job.receipt, .delay = {true, LEASE_MS}});
     return job;
 }
 
@@ -77,8 +80,8 @@ static void pass(struct rig *r, int64_t ms)
 static void a_checkpoint_follows_its_job_to_the_dead_letters_and_back(void **state)
 {
     struct rig *r = *state;
-    const struct op_request retry = {.op = OP_FAILED_RETRY,
-                                     .failed_retry = {.queue = slice_text("q"), .all = true}};
+    const struct op_request retry = {
+        .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
     struct op_message job;
 
     assert_int_equal(rig_set_text(r, "q", "dead_letter", "p"), HF_OK);
@@ -158,7 +161,8 @@ static void an_overdrawn_budget_rejects_only_a_checkpoint_that_grows(void **stat
 
 /* ---- pauses ---- */
 
-static struct op_settle_result pause_for(struct rig *r, const struct op_message *job, int64_t ms)
+static struct op_settle_result pause_for(struct rig *r, const struct op_message *job,
+                                         int64_t ms)
 {
     const struct op_settle_entry entry = {
         .receipt = job->receipt, .delay = {true, ms}, .pause_group = true};
@@ -176,8 +180,10 @@ static void a_paused_group_delivers_nothing_until_its_latest_time(void **state)
     put(r, "g", "a");
     put(r, "g", "b");
     assert_string_equal(take(r, 10, &got), "ab");
-    assert_int_equal(pause_for(r, &got->messages[0], HOUR_MS).next_visible_at, r->now_ms + HOUR_MS);
-    assert_int_equal(pause_for(r, &got->messages[1], 1000).next_visible_at, r->now_ms + HOUR_MS);
+    assert_int_equal(pause_for(r, &got->messages[0], HOUR_MS).next_visible_at,
+                     r->now_ms + HOUR_MS);
+    assert_int_equal(pause_for(r, &got->messages[1], 1000).next_visible_at,
+                     r->now_ms + HOUR_MS);
     put(r, "g", "c");
     put(r, "other", "x");
     assert_string_equal(take(r, 10, &got), "x");
@@ -227,7 +233,8 @@ static void a_fail_gives_the_job_up_at_its_own_limit(void **state)
 
 static void send_kind(struct rig *r, const char *queue, const char *tag)
 {
-    send_one(r, queue, (struct op_send_entry){.body = slice_text("{}"), .tag = slice_text(tag)});
+    send_one(r, queue,
+             (struct op_send_entry){.body = slice_text("{}"), .tag = slice_text(tag)});
 }
 
 static void a_filter_names_up_to_256_long_tags(void **state)
@@ -252,7 +259,8 @@ static struct op_queue_kinds_reply kinds_of(struct rig *r, const char *queue)
 {
     struct op_reply reply = {0};
 
-    machine_queue_kinds(r->machine, &(struct op_queue_kinds){.queue = slice_text(queue)}, &r->arena,
+    machine_queue_kinds(r->machine,
+                        &(struct op_queue_kinds){.queue = slice_text(queue)}, &r->arena,
                         &reply);
     assert_int_equal(reply.error.status, HF_OK);
     return reply.queue_kinds;
@@ -262,8 +270,9 @@ static void each_kind_counts_its_outcomes_but_no_rejected_transaction(void **sta
 {
     struct rig *r = *state;
     struct op_settle_entry entries[2] = {[1].receipt = slice_text("malformed")};
-    struct op_tx_item items[2] = {{.queue = slice_text("q"), .kind = TX_ACK, .settle = &entries[0]},
-                                  {.queue = slice_text("q"), .kind = TX_ACK, .settle = &entries[1]}};
+    struct op_tx_item items[2] = {
+        {.queue = slice_text("q"), .kind = TX_ACK, .settle = &entries[0]},
+        {.queue = slice_text("q"), .kind = TX_ACK, .settle = &entries[1]}};
     struct op_request tx = {.op = OP_TX, .tx = {.items = items, .count = 2}};
     struct op_queue_kinds_reply got;
     struct slice receipt;
@@ -297,8 +306,9 @@ static void run_kinds(struct rig *r, const char *queue, unsigned first, unsigned
         rig_fresh(r);
         (void)snprintf(tag, sizeof tag, "t%u", i);
         send_kind(r, queue, tag);
-        assert_int_equal(rig_settle(r, queue, SETTLE_ACK, take_next(r, queue), -1)->error.status,
-                         HF_OK);
+        assert_int_equal(
+            rig_settle(r, queue, SETTLE_ACK, take_next(r, queue), -1)->error.status,
+            HF_OK);
     }
 }
 

@@ -73,10 +73,9 @@ static const struct {
     {"op_tx_item", "kind=send !send, !kind=send send, kind=cancel !cancel, "
                    "!kind=cancel cancel, kind=send|cancel settle, "
                    "!kind=send|cancel !settle, " SETTLING("settle")},
-    {"op_settle",
-     "!kind=release untouched=true, !kind=ack|extend any_delivery=true, "
-     "any_delivery=true entries.checkpoint, any_delivery=true entries.checkpoint_base64, "
-     SETTLING("entries")},
+    {"op_settle", "!kind=release untouched=true, !kind=ack|extend any_delivery=true, "
+                  "any_delivery=true entries.checkpoint, any_delivery=true "
+                  "entries.checkpoint_base64, " SETTLING("entries")},
     {"op_cancel", ONE_OF("id", "key")},
     {"op_get", ONE_OF("id", "key") ", id cursor"},
     {"op_subscribe", "credit !credit>0"},
