@@ -145,6 +145,15 @@ class Sessions(unittest.TestCase):
         for cookies in ("my_%s", "a=%s"):
             self.assertEqual(self.statuses({**session, "Cookie": cookies % session["Cookie"]}), [401, 401], cookies)
 
+    def test_an_import_that_fails_halfway_says_how_much_it_has_done(self):
+        login = create_user()
+        holdfast("user", "grant", login["user"], "few/*", "manage")
+        holdfast("queue", "create", "unseen")  # The user cannot see the queue that uses up the limit.
+        holdfast("policy", "set", "unseen,few/b", "--max-queues", "1")
+        file = {"queues": [{"name": f"few/{name}"} for name in "abc"]}
+        response = self.one.request("POST", "/console/import", file, self.sign_in(login))
+        self.assertIn("after 1 of 3 changes", response.text)
+
     def test_definitions_are_exported_and_imported_with_the_permissions_of_the_session(self):
         login = create_user()
         holdfast("user", "grant", login["user"], "own/*", "manage")

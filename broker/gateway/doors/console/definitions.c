@@ -94,9 +94,10 @@ static void make_changes(struct job *job, struct definitions *d)
         if (!change_make(d, change)) {
             explain(job, d->error.status, source_line(&d->source, o->entry, NULL),
                     arena_print(&d->arena,
-                                "%s %s: %s. The import stopped here. Objects that it "
-                                "already created are kept",
-                                o->kind->name, o->id, d->error.sentence));
+                                "%s %s: %s. The import stopped here, after %zu of %zu "
+                                "changes, which are kept",
+                                o->kind->name, o->id, d->error.sentence, i,
+                                d->change_count));
             return;
         }
         json_object_set_new(created, o->kind->section,
