@@ -278,8 +278,11 @@ static bool change(struct model *m, int queue, struct model_message *msg,
     struct op_modify op = {.kind = MODIFY_CANCEL};
 
     if (op_is_dry_run(q)) {
+        const bool has_expired = msg->queue == queue && model_awaits_deletion(msg);
+
         return msg->state != MESSAGE_LEASED &&
-               (q->op != OP_FAILED_RETRY || !model_once_taken(m, queue, msg));
+               (q->op != OP_FAILED_RETRY ||
+                !(model_once_taken(m, queue, msg) || has_expired));
     }
     if (q->op != OP_RETRYING_CHANGE) {
         return change_dead(m, queue, msg, q->op == OP_FAILED_RETRY);

@@ -20,6 +20,7 @@
 #include "raftlog/machine/standing.h"
 
 #define ID_IS_TAKEN "another message in the queue has the same dedup id"
+#define HAS_EXPIRED "it has expired"
 
 /* Change the message under the cursor. Returns NULL, or why it was skipped. */
 typedef const char *change_fn(struct machine *m, struct queue *q, struct failed *f);
@@ -87,7 +88,7 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
             counter_renew(m, &f->slot.version);
         }
         f->slot.position_ms = position_ms;
-        return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
+        return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : HAS_EXPIRED;
     }
     answer = admit_stored(m, q, SOURCE_RETRY, f->holder, f->id, &f->slot);
     if (answer != ADMIT_YES) {
@@ -121,7 +122,7 @@ static const char *modify(struct machine *m, struct queue *q, const struct faile
     /* The state of the message allows this change, so only its age can be in the way. */
     return modify_do(m, q, &op, (struct slice){0}, &reply, &ignored) == HF_OK
                ? NULL
-               : "it has expired";
+               : HAS_EXPIRED;
 }
 
 static const char *retry_now(struct machine *m, struct queue *q, struct failed *f)
@@ -155,7 +156,13 @@ static void skip(struct op_failed_reply *reply, const char *why)
 static const char *predict(struct machine *m, struct queue *q, const struct failed *f,
                            change_fn *change)
 {
-    return change == retry && once_is_taken(m, q, f->id) ? ID_IS_TAKEN : NULL;
+    if (change != retry) {
+        return NULL;
+    }
+    if (once_is_taken(m, q, f->id)) {
+        return ID_IS_TAKEN;
+    }
+    return f->holder == q && slot_awaits_deletion(&f->slot) ? HAS_EXPIRED : NULL;
 }
 
 static void change_one(struct failed_walk *w, struct failed *f, change_fn *change,

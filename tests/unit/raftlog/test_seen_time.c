@@ -104,14 +104,22 @@ static void a_ttl_that_a_gap_ends_parks_its_message(void **state)
         .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
     const struct op_request kick = {.op = OP_KICK,
                                     .kick = {.queue = slice_text("q"), .count = 1}};
+    const struct op_request dry_retry = {
+        .op = OP_FAILED_RETRY,
+        .failed_retry = {.queue = slice_text("q"), .all = true, .dry_run = true}};
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_apply(r, &send)->error.status, HF_OK);
     for (int hour = 0; hour < 2; hour++) {
+        struct op_reply predicted = {0};
+
         pass(r, HOUR_MS);
         rig_gap(r, DAY_MS);
         assert_int_equal(rig_receive(r, "q", 1)->count, 0);
         assert_int_equal(rig_apply(r, &kick)->count.skipped, 1);
+        machine_read(r->machine, &dry_retry, r->now_ms, &r->arena, &predicted);
+        assert_int_equal(predicted.failed.count, 0);
+        assert_int_equal(predicted.failed.skipped, 1);
         rig_verify(r);
     }
     pass(r, HOUR_MS - 1);
