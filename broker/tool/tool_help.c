@@ -178,7 +178,7 @@ void tool_help_short(FILE *out)
         }
     }
     fputs("\nExample:\n"
-          "  holdfast queue create mail max_failures=100 max_crashes=3\n"
+          "  holdfast queue create mail\n"
           "  holdfast send mail 'hello' --delay 10s\n"
           "  holdfast worker mail -- cat\n\n"
           "'holdfast COMMAND --help' explains a command. 'holdfast help all' lists all\n"
