@@ -134,7 +134,7 @@ class Sessions(unittest.TestCase):
         self.assertFalse(json.loads(self.other.request("GET", PATH, None, {"Cookie": first}).text)["signed_in"])
         second = self.sign_in(logins[1], self.other)["Cookie"]
         self.assertNotEqual(first.split("=")[0], second.split("=")[0])
-        for gateway, login in zip((self.one, self.other), logins):
+        for gateway, login in zip((self.one, self.other), logins, strict=True):
             described = gateway.request("GET", PATH, None, {"Cookie": f"{first}; {second}"})
             self.assertEqual(json.loads(described.text)["user"], login["user"])
 
