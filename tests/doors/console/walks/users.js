@@ -101,6 +101,7 @@ exports.a_team_sees_its_full_budget_and_queue = async (reader) => {
 exports.a_user_sees_and_does_only_what_it_may = async (reader) => {
   await reader.open("users");
   await reader.does("Create user", { user: "ann", password: "a", again: "b" }, "do not match", "dialog");
+  await reader.answer(passwords("elf Zeichen"), "at least 12 characters", "dialog");
   await reader.answer(passwords("correct hörse"), "Created ann");
   await reader.does("Grant permissions", { scope: "many/004*", receive: true }, "are set");
   await reader.does("Grant permissions", { scope: "many/0077", send: true }, "are set");
