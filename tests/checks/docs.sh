@@ -61,7 +61,8 @@ fi
 for fault in $(sed -n 's/^ *X(\([a-z_]*\),.*/\1/p' proto/planted.h); do
     row=$(sed -n "s/^$fault: *//p" tests/mutants)
     [ -n "$row" ] || refuse "tests/mutants names no test for the planted fault $fault"
-    grep -rq "PLANTED($fault)" raftlog broker proto || refuse "the fault $fault of proto/planted.h is planted nowhere"
+    grep -rqE "(PLANTED\(|MACHINE_GAPS\(m, )$fault\)" raftlog broker proto ||
+        refuse "the fault $fault of proto/planted.h is planted nowhere"
 done
 
 if [ -n "$daemon" ]; then

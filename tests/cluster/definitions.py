@@ -535,7 +535,7 @@ class Input(Case):
                     self.assertEqual(apply(file, "--force").stderr, "")
                 # A program that subscribes again at each start goes on working with its stored filter.
                 self.assertEqual(tool("topic subscribe t q --filter", text).stderr, "")
-                tool("topic subscribe t q --force --filter", f"{text} || a|b")
+                tool("topic subscribe t q --force --filter", "other || a|b")
 
     def test_each_mistake_is_named_with_its_line(self):
         def subscribed(**given):
