@@ -36,12 +36,18 @@ nav:
   - Start:
       - Overview: README.md
       - docs/tutorial.md
+      - A first program:
+          - Python: docs/start/python.md
+          - TypeScript: docs/start/typescript.md
+          - Go: docs/start/go.md
+          - Java: docs/start/java.md
       - docs/concepts.md
       - docs/compatibility.md
       - docs/performance.md
       - docs/changelog.md
   - Guides:
       - Write a program:
+          - docs/kinds.md
           - docs/recipes.md
           - docs/outbox.md
           - Client libraries:

@@ -71,6 +71,14 @@ func Later(after time.Duration) error {
 	return &verdict{outcome{kind: wire.SettleRelease, delay: &delay, reason: "postponed by " + after.String()}, ErrLater}
 }
 
+// LaterWithGroup is like [Later], but no worker starts another message of the same group before then, as after an
+// HTTP 429.
+func LaterWithGroup(after time.Duration) error {
+	later := Later(after).(*verdict)
+	later.pauseGroup = true
+	return later
+}
+
 // Reject returns an error that dead-letters the message, or parks it if there is no dead-letter queue.
 func Reject(reason string) error {
 	return &verdict{outcome{kind: wire.SettleReject, reason: reason}, ErrReject}
@@ -171,6 +179,15 @@ type workOptions struct {
 	filter                                       string
 	grace, lease, interval, minLife, giveUpAfter time.Duration
 	isolateSuspects                              bool
+	// These two are set by [Jobs].
+	limits map[string]limits // by tag
+	slots  *sharedSlots
+}
+
+// limits are what a kind has declared. A zero leaves the limit to the queue and the worker.
+type limits struct {
+	tries     uint32
+	timeLimit time.Duration
 }
 
 // Concurrency sets how many handlers run at once. The default is 1.

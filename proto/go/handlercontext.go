@@ -12,11 +12,20 @@ type handlerContext struct {
 	context.Context
 	cancelInner context.CancelCauseFunc
 	allowance   allowance
+	message     *Message
 	// The cancellation puts one value into this channel before it closes it. The first receive takes that value.
 	done    chan struct{}
 	closing sync.Once
 	// Err or context.Cause has reported the cancellation.
 	reported atomic.Bool
+}
+
+type jobKey struct{}
+
+// CurrentJob returns the message of the handler that has this context, or nil outside a worker.
+func CurrentJob(ctx context.Context) *Message {
+	m, _ := ctx.Value(jobKey{}).(*Message)
+	return m
 }
 
 func newHandlerContext(parent context.Context, queue string) *handlerContext {
@@ -64,6 +73,9 @@ func (c *handlerContext) AfterFunc(f func()) (stop func() bool) {
 func (c *handlerContext) Value(key any) any {
 	if key == (allowanceKey{}) {
 		return &c.allowance
+	}
+	if key == (jobKey{}) {
+		return c.message
 	}
 	value := c.Context.Value(key)
 	if value == any(c.Context) && c.Err() == nil { // context.Cause looks for the inner context, and must not bypass Err.

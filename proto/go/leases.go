@@ -19,6 +19,7 @@ const progressInterval = time.Second
 type job struct {
 	message                  *Message
 	lease, interval, minLife time.Duration
+	arrivedAt                time.Time // only if the worker shares its slots
 	// Added to each renewal of a suspect that has outlasted its isolation. After a crash, the others return first.
 	extraLease atomic.Int64
 
@@ -44,7 +45,14 @@ type job struct {
 func (w *worker) hold(record *wire.Message, clock clock) *job {
 	left := record.NextVisibleAt.Sub(clock.cluster)
 	j := &job{message: w.queue.newMessage(record), lease: w.lease, interval: w.interval, minLife: w.minLife}
-	j.message.renewer = w.reschedule
+	j.message.renewer, j.message.stopping = w.reschedule, w.accepting.Done()
+	if tries := w.limits[record.Tag].tries; tries != 0 && uint64(record.Failures)+1 >= uint64(tries) {
+		j.message.LastTry = true
+	}
+	if w.slots != nil {
+		j.arrivedAt = time.Now()
+		w.checkBy(j.arrivedAt.Add(tick))
+	}
 	granted := left
 	if !record.LeasedSince.IsZero() { // a repeated delivery has less than its whole lease left
 		granted = record.NextVisibleAt.Sub(record.LeasedSince)
@@ -103,10 +111,10 @@ func (w *worker) verifyLeases() {
 // start reports whether enough of the lease is left to run the handler. w.mu is held.
 func (w *worker) start(j *job) bool {
 	now := time.Now()
-	if j.lost || j.deadline.Sub(now) < j.minLife {
+	if j.lost || j.deadline.Sub(now) < j.minLife || w.isPaused(j) {
 		return false
 	}
-	j.giveUpAt = now.Add(w.giveUpAfter)
+	j.giveUpAt, w.starvedSince = now.Add(w.timeLimit(j)), time.Time{}
 	w.checkBy(j.giveUpAt)
 	return true
 }
@@ -174,6 +182,11 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 			j.renewing, j.unverified = true, false
 			due = append(due, j)
 		}
+	}
+	if w.slots != nil && len(w.jobs) > 0 { // Nothing announces what the other workers do.
+		w.releaseStarved(now)
+		w.announce()
+		reached(now.Add(2 * tick))
 	}
 	w.nextCheck = next
 	return due, next

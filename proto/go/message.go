@@ -23,7 +23,8 @@ type Message struct {
 
 	result         atomic.Pointer[[]byte]
 	unsentProgress atomic.Pointer[string]
-	renewer        chan struct{} // wakes the worker that renews the lease; nil after Receive
+	renewer        chan struct{}   // wakes the worker that renews the lease; nil after Receive
+	stopping       <-chan struct{} // it is closed when that worker begins to stop
 }
 
 func (q *Queue) newMessage(record *wire.Message) *Message {
@@ -63,6 +64,34 @@ func (m *Message) SetProgress(text string) {
 	}
 }
 
+// LoadCheckpoint decodes the value that an earlier attempt of this job has saved last. If there is none, it leaves value
+// as it is.
+func (m *Message) LoadCheckpoint(value any) error {
+	if len(m.Checkpoint) == 0 {
+		return nil
+	}
+	return json.Unmarshal(m.Checkpoint, value)
+}
+
+// SaveCheckpoint stores a value of up to 4 KiB as JSON, which the next attempt gets, and renews the lease. Return its
+// error from the handler: if the worker is stopping, that is [Later], so that the job goes on in another worker.
+func (m *Message) SaveCheckpoint(ctx context.Context, value any) error {
+	checkpoint, err := json.Marshal(value)
+	if err != nil {
+		return errorf(wire.StatusInvalidArgument, "cannot encode the checkpoint as JSON: %w", err)
+	}
+	lease := max(m.NextVisibleAt.Sub(m.LeasedSince), time.Millisecond)
+	if err := m.settle(ctx, outcome{kind: wire.SettleExtend, delay: &lease, checkpoint: checkpoint}).err; err != nil {
+		return err
+	}
+	select {
+	case <-m.stopping:
+		return Later(0)
+	default:
+		return nil
+	}
+}
+
 // Ack deletes the message.
 func (m *Message) Ack(ctx context.Context) error {
 	return m.settle(ctx, outcome{kind: wire.SettleAck}).err
@@ -95,6 +124,10 @@ type outcome struct {
 	reason    string
 	untouched bool
 	backoff   bool // the node cuts the delay to the queue's max_delay
+
+	pauseGroup  bool
+	maxFailures uint32
+	checkpoint  []byte
 }
 
 // Settles with the same key can share a request.
@@ -112,6 +145,7 @@ func (o outcome) key(queue string) settleKey {
 
 func (o outcome) entry(m *Message) wire.SettleEntry {
 	entry := wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
+	entry.PauseGroup, entry.MaxFailures, entry.Checkpoint = o.pauseGroup, o.maxFailures, o.checkpoint
 	if result := m.result.Load(); result != nil && o.kind == wire.SettleAck {
 		entry.Result = *result
 	}
@@ -121,7 +155,9 @@ func (o outcome) entry(m *Message) wire.SettleEntry {
 	return entry
 }
 
-func settleBytes(entry wire.SettleEntry) int { return len(entry.Reason) + len(entry.Result) }
+func settleBytes(entry wire.SettleEntry) int {
+	return len(entry.Reason) + len(entry.Result) + len(entry.Checkpoint)
+}
 
 // settled is the cluster's response for one receipt.
 type settled struct {

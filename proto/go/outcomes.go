@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -32,6 +33,9 @@ func (w *worker) settle(j *job, o outcome) {
 		w.end(j, *ending)
 		w.announce()
 		return
+	}
+	if o.kind == wire.SettleFail {
+		o.maxFailures = w.limits[j.message.Tag].tries
 	}
 	j.settling, j.outcome = true, o
 	w.unsettled = append(w.unsettled, j)
@@ -136,6 +140,10 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 func (w *worker) end(j *job, result settled) {
 	delete(w.jobs, j)
 	w.client.suspects.leave(j)
+	if i := slices.Index(w.pausing, j); i >= 0 { // Nothing more of its group arrives.
+		w.pausing = slices.Delete(w.pausing, i, i+1)
+		w.releaseWaiting(func(other *job) bool { return other.message.Group == j.message.Group })
+	}
 	if j.next == nil {
 		return
 	}

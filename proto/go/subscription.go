@@ -202,6 +202,9 @@ func (w *worker) room() int {
 		capacity += w.ahead
 	}
 	room := min(capacity-len(w.jobs)+w.followers, (usualRun+1)*capacity-len(w.jobs))
+	if w.slots != nil {
+		room = min(room, w.sharedRoom(capacity))
+	}
 	switch {
 	case w.suspect != nil:
 		return 0
@@ -254,6 +257,9 @@ func (w *worker) receive(s *subscription, conn *conn, reply *wire.Reply) (more b
 	}
 	if len(delivery.Cancelled) > 0 {
 		w.revoke(delivery.Cancelled)
+	}
+	if w.slots != nil {
+		w.countPlaces()
 	}
 	w.dispatch()
 	return delivery.More, nil

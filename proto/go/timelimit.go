@@ -23,9 +23,16 @@ func (e *HandlersAbandonedError) Error() string {
 		"restart the process", e.Handlers, e.Queue)
 }
 
+func (w *worker) timeLimit(j *job) time.Duration {
+	if own := w.limits[j.message.Tag].timeLimit; own != 0 {
+		return own
+	}
+	return w.giveUpAfter
+}
+
 // giveUp frees the slot of a running handler. Its message fails, unless it waits for the cluster. w.mu is held.
 func (w *worker) giveUp(j *job) {
-	reason := fmt.Sprintf("the handler exceeded give_up_after (%v)", w.giveUpAfter)
+	reason := fmt.Sprintf("the handler exceeded give_up_after (%v)", w.timeLimit(j))
 	j.running = false
 	j.ctx.cancel(ErrGaveUp)
 	w.overdue++
@@ -43,6 +50,7 @@ func (w *worker) giveUp(j *job) {
 	} else {
 		w.settle(j, ending)
 	}
+	w.slots.free()
 	w.handlers.running--
 	w.dispatch()
 	w.announce()

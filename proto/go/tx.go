@@ -13,6 +13,8 @@ type TxItem struct {
 	item    wire.TxItem
 	send    Outgoing
 	message *Message
+	ofKind  bool  // a missing queue is created
+	err     error // why the step could not be made
 }
 
 // TxSend is the step that sends a message to the queue.
@@ -62,7 +64,14 @@ func countAckLast(detail *wire.ErrorDetail, steps int64) {
 // changes and [Error].Item has its index.
 func (c *Client) Tx(ctx context.Context, steps ...TxItem) (results []wire.TxResult, err error) {
 	items := make([]wire.TxItem, len(steps))
+	var queuesOfKinds []string
 	for i, step := range steps {
+		if step.err != nil {
+			return nil, step.err
+		}
+		if step.ofKind {
+			queuesOfKinds = append(queuesOfKinds, step.item.Queue)
+		}
 		if items[i] = step.item; step.message != nil {
 			step.message.ownSettles.Add(1)
 			defer step.message.ownSettles.Add(-1)
@@ -80,7 +89,7 @@ func (c *Client) Tx(ctx context.Context, steps ...TxItem) (results []wire.TxResu
 		return &wire.TxRequest{Items: items, Session: n.session, Epoch: n.epoch, Sequence: n.sequence}
 	}
 	var reply wire.TxReply
-	err = c.producer.runWhole(ctx, build, &reply)
+	err = c.withQueuesOfKinds(ctx, queuesOfKinds, func() error { return c.producer.runWhole(ctx, build, &reply) })
 	if err == nil {
 		err = checkCount(len(reply.Results), len(steps))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,7 +71,9 @@ type worker struct {
 	abandoned   int
 	failure     error // why the worker has stopped itself
 	graceIsOver bool
+	pausing     []*job // they pause their groups, and the cluster has not confirmed that yet
 	isolation
+	sharing
 }
 
 // Work calls handler for each message until ctx ends or the client is closed. It renews the leases of the
@@ -238,6 +241,20 @@ func (w *worker) dispatch() {
 	}
 }
 
+// releaseWaiting gives back some of the jobs that wait for a handler. w.mu is held.
+func (w *worker) releaseWaiting(isChosen func(*job) bool) {
+	for i := slices.IndexFunc(w.waiting, isChosen); i >= 0; i = slices.IndexFunc(w.waiting, isChosen) {
+		j := w.waiting[i]
+		w.waiting = slices.Delete(w.waiting, i, i+1)
+		w.settle(j, notStarted)
+	}
+}
+
+// isPaused reports whether a job of this worker is pausing the group of j. w.mu is held.
+func (w *worker) isPaused(j *job) bool {
+	return slices.ContainsFunc(w.pausing, func(other *job) bool { return other.message.Group == j.message.Group })
+}
+
 func (w *worker) nextWaiting() *job {
 	j := w.waiting[0]
 	w.waiting[0], w.waiting = nil, w.waiting[1:]
@@ -246,21 +263,26 @@ func (w *worker) nextWaiting() *job {
 
 // serve handles one job after the other, until none is waiting or a handler has lost the slot.
 func (w *worker) serve() {
+	hasSharedSlot := w.slots.await(w.accepting)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	hasSlot := true
 	defer func() { // also if a handler calls runtime.Goexit
 		if hasSlot {
+			if hasSharedSlot {
+				w.slots.free()
+			}
 			w.handlers.running--
 			w.dispatch()
 		}
 	}()
 	w.handlers.starting = false
-	for hasSlot && len(w.waiting) > 0 && w.accepting.Err() == nil {
+	for hasSlot && hasSharedSlot && len(w.waiting) > 0 && w.accepting.Err() == nil {
 		j := w.nextWaiting()
 		w.dispatch()
 		if w.start(j) {
 			w.handle(j, &hasSlot)
+			hasSharedSlot = hasSlot && w.slots.keep()
 		} else {
 			w.settle(j, notStarted)
 		}
@@ -270,6 +292,7 @@ func (w *worker) serve() {
 // handle runs the handler, and queues its outcome however it ends. w.mu is held, except meanwhile.
 func (w *worker) handle(j *job, hasSlot *bool) {
 	ctx := newHandlerContext(w.values, w.queue.name)
+	ctx.message = j.message
 	j.ctx, j.running = ctx, true
 	w.mu.Unlock()
 	err := errGoexit
@@ -288,6 +311,9 @@ func (w *worker) handle(j *job, hasSlot *bool) {
 		w.mu.Lock()
 		if *hasSlot = j.running; j.running {
 			j.running = false // The time limit no longer applies, however long the flush takes.
+			if o.pauseGroup && j.message.Group != "" {
+				w.pausing = append(w.pausing, j)
+			}
 			if flush {
 				w.flushProgress(j)
 			}

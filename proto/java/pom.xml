@@ -17,6 +17,11 @@
       <artifactId>msgpack-core</artifactId>
       <version>0.9.12</version>
     </dependency>
+    <dependency>
+      <groupId>com.google.code.gson</groupId>
+      <artifactId>gson</artifactId>
+      <version>2.11.0</version>
+    </dependency>
     <!-- Only for example.holdfast.otel. -->
     <dependency>
       <groupId>io.opentelemetry</groupId>

@@ -5,6 +5,9 @@ foreach(language go java)
     add_cluster_test(${language}_package_long ${CMAKE_CURRENT_SOURCE_DIR}/${language}/check slow HOLDFAST_LONG=1)
 endforeach()
 
+add_cluster_test(kinds ${CMAKE_CURRENT_SOURCE_DIR}/kinds/check)
+add_cluster_test(kinds_long "${CMAKE_CURRENT_SOURCE_DIR}/kinds/check;-k;an_import_meets" slow HOLDFAST_LONG=1)
+
 add_cluster_test(outbox "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;-k;not pooled")
 add_cluster_test(outbox_pooled "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;-k;pooled" slow)
 add_cluster_test(rotations "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;rotations.py" slow)

@@ -15,7 +15,7 @@ CASES = {}  # name: (function, the features that it needs)
 
 def first_queue_settings(source=ROOT):
     """The attributes of the first example in the README of a source tree."""
-    arguments = re.search(r"\.ensure\((.*?)\)", (source / "README.md").read_text())[1]
+    arguments = re.search(r"\.(?:ensure|kind)\((.*?)\)", (source / "README.md").read_text())[1]
     return {name: int(value) for name, value in re.findall(r"(\w+)=(\d+)", arguments)}
 
 

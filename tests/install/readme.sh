@@ -17,12 +17,13 @@ can_use_tool python-client || finish
 python=$(realpath "$tools")/python-client/bin/python # has the dependencies of the Python client
 
 tree=$(mktemp -d)
-background=""
+background="" worker=""
 exec 9>&2 # a failing block exits while its output is redirected
 cleanup()
 {
     local rc=$?
     [ -z "$background" ] || kill "$background" 2>/dev/null || true
+    [ -z "$worker" ] || kill "$worker" 2>/dev/null || true
     [ $rc = 0 ] || [ ! -e "$tree/out" ] || { echo "readme: output of the last block:"; cat "$tree/out"; } >&9
     [ ! -e "$tree/build/quickstart/settings" ] || deploy/local-cluster stop --dir "$tree/build/quickstart" || rc=1
     rm -rf "$tree"
@@ -46,6 +47,8 @@ else
     printf '#!/bin/sh\n' >"$tree/bin/cmake"
     chmod +x "$tree/bin/cmake"
 fi
+printf '#!/bin/sh\nPYTHONPATH=%s exec %s "$@"\n' "$tree/proto/python" "$python" >"$tree/bin/python"
+chmod +x "$tree/bin/python"
 cd "$tree"
 PATH=$tree/bin:$PATH
 unset HOLDFAST_CLUSTER HOLDFAST_BUILD CMAKE_GENERATOR
@@ -65,15 +68,6 @@ stop_background()
     kill -TERM "$background"
     wait "$background"
     background=""
-}
-
-# until_dead_lettered COMMAND...: run a worker, and stop it when its message has reached the dead-letter queue.
-until_dead_lettered()
-{
-    "$@" &
-    background=$!
-    until_printed $background 'dead-lettered at' holdfast peek emails-dead
-    stop_background
 }
 
 # run_python TEXT: run it on the quick start's cluster. A worker is stopped when it has received a message. A block that
@@ -106,7 +100,7 @@ without_deadlines()
         echo "$1"
     else
         sed -E "s/(lease=|--wait )[0-9]+s/\1${HOLDFAST_PATIENCE}s/; s/--delay 1m/--delay 10m/
-            s/(^|_lettered )holdfast /&--timeout ${HOLDFAST_PATIENCE}s /" <<<"$1"
+            s/^holdfast /&--timeout ${HOLDFAST_PATIENCE}s /" <<<"$1"
     fi
 }
 
@@ -132,7 +126,6 @@ run_block()
     local text=${2//RECEIPT/$receipt} block_end=$((SECONDS + HOLDFAST_PATIENCE))
     text=${text//ENTRY/$entry}
     printf '\n%s' "$text"
-    text=${text/holdfast worker emails -- /until_dead_lettered holdfast worker emails -- }
     text=${text/'kill $!'/stop_background}
     text=${text/$'&\n'/$'& background=$!\n'}
     text=${text//do sleep 1;/"do ((SECONDS < $block_end)) || die 'a loop does not end'; sleep 1;"}
@@ -175,7 +168,8 @@ PATH=$PWD/build:$PATH HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir bu
 # The commands with which the quick start has ended work as they are printed.
 bash -ec "$(without_deadlines "$next_steps")" >out 2>&1
 grep -qw 'done' out || die "the quick start's next steps do not finish a job"
-follow docs/tutorial.md 20
+follow docs/tutorial.md 19
+worker=""
 [ ! -e build/quickstart ] || die "build/quickstart is still there"
 rm out
 

@@ -129,22 +129,58 @@ func (s *Server) drainBundle(
 	drain func(string, holdfast.Handler, ...holdfast.WorkOption),
 ) *wire.BundleInfo {
 	s.t.Helper()
+	drains := map[string]func(){}
+	for queue, handler := range handlers {
+		queue, handler := queue, handler
+		drains[queue] = func() { drain(queue, handler) }
+	}
+	s.drainAll(drains)
+	status, err := s.Client.Queue(bundle.Queue()).Bundle(bundle.Name()).Status(context.Background())
+	s.check(err)
+	return status
+}
+
+// DrainJobs runs the jobs of all kinds that have a handler, until their queues are idle. It fails the test as
+// [Server.DrainStrict] does. Each batch has one job.
+func (s *Server) DrainJobs(jobs *holdfast.Jobs) {
+	s.t.Helper()
+	s.drainJobs(jobs, s.DrainStrict)
+}
+
+// DrainFailingJobs is like [Server.DrainJobs], but ignores the errors of the handlers.
+func (s *Server) DrainFailingJobs(jobs *holdfast.Jobs) {
+	s.t.Helper()
+	s.drainJobs(jobs, s.Drain)
+}
+
+func (s *Server) drainJobs(jobs *holdfast.Jobs, drain func(string, holdfast.Handler, ...holdfast.WorkOption)) {
+	s.t.Helper()
+	drains := map[string]func(){}
+	for _, queue := range jobs.Queues() {
+		queue := queue
+		handler, option, err := jobs.HandlerOf(context.Background(), queue)
+		s.check(err)
+		drains[queue] = func() { drain(queue, handler, option) }
+	}
+	s.drainAll(drains)
+}
+
+// drainAll calls the function of each busy queue, until all are idle.
+func (s *Server) drainAll(drains map[string]func()) {
+	s.t.Helper()
 	ctx, stop := context.WithTimeout(context.Background(), patience)
 	defer stop()
 	for wasBusy := true; wasBusy; {
 		wasBusy = false
-		for queue, handler := range handlers {
+		for queue, drain := range drains {
 			stats, err := s.Client.Queue(queue).Stats(ctx)
 			s.check(err)
 			if stats.Ready+stats.Leased > 0 {
 				wasBusy = true
-				drain(queue, handler)
+				drain()
 			}
 		}
 	}
-	status, err := s.Client.Queue(bundle.Queue()).Bundle(bundle.Name()).Status(ctx)
-	s.check(err)
-	return status
 }
 
 func reportFailures(handler holdfast.Handler, report func(error)) holdfast.Handler {

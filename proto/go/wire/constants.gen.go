@@ -1703,6 +1703,9 @@ const LimitList = 1000
 // LimitProgress is LIMIT_PROGRESS of limits.h.
 const LimitProgress = 256
 
+// LimitTag is LIMIT_TAG of limits.h.
+const LimitTag = 64
+
 // LimitResult is LIMIT_RESULT of limits.h.
 const LimitResult = 65536
 

@@ -3792,6 +3792,7 @@ const Limit = {
   PROGRESS: 256,
   RESULT: 65536,
   SESSION_WINDOW: 1024,
+  TAG: 64,
 };
 
 const durationAttributes = [

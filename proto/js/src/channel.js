@@ -14,12 +14,14 @@ const { nextTick, setImmediate } = require("./timers.js");
  *   | { type: "succeeded", receipts: string[] }
  *   | { type: "progress", receipt: string, text: string }
  *   | { type: "paused", receipt: string, pause: number }
+ *   | { type: "pausing", group: string }
  *   | { type: "responded" }
  *   | { type: "stop" }
  * )} Command To the lease thread.
  * @typedef {{ worker: number } & (
  *   | { type: "run", packedMessages: Uint8Array, tickets: number[] }
  *   | { type: "cancel", receipt: string, reason: Cancellation }
+ *   | { type: "pausing", group: string }
  *   | { type: "warning", error: PlainError }
  *   | { type: "ended", error?: PlainError | "abandoned" }
  * )} Report From the lease thread.

@@ -26,9 +26,13 @@ class Delivery {
   aborted = false;
   #signalWasTaken = false;
 
-  /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
-  constructor(notify) {
+  /**
+   * @param {(text: string) => void} [notify] Passes progress on to the lease thread.
+   * @param {() => boolean} [isStopping] Whether its worker has begun to stop.
+   */
+  constructor(notify, isStopping = () => false) {
     this.#notify = notify;
+    this.isStopping = isStopping;
   }
 
   get signal() {

@@ -4,6 +4,8 @@
 
 const { Client } = require("./client.js");
 const { HandlersAbandoned, HoldfastError } = require("./error.js");
+const { Jobs } = require("./kinds/jobs.js");
+const { JobFailed } = require("./kinds/kind.js");
 const { serve } = require("./serve.js");
 const { Later, Reject, Retry } = require("./verdict.js");
 
@@ -14,6 +16,8 @@ module.exports = {
   Client,
   HandlersAbandoned,
   HoldfastError,
+  JobFailed,
+  Jobs,
   Later,
   Reject,
   Retry,

@@ -4,14 +4,16 @@
 
 const { isUint8Array } = require("#platform").types;
 const { GoneReason, MessageState, SettleKind, TxKind } = require("../generated/enums.js");
-const { TooLarge } = require("../generated/errors.js");
+const { QueueNotFound, TooLarge } = require("../generated/errors.js");
 const { Limit, Op } = require("../generated/spec.js");
 const { Bundle, countsIn } = require("./bundle.js");
 const { rejection } = require("./core/call.js");
 const { unknownOutcome } = require("./core/repeat.js");
 const { Delivery } = require("./delivery.js");
+const { createForKinds, OF_A_KIND } = require("./kinds/queues.js");
 const { hooked, stringify, toEntry } = require("./outgoing.js");
 const { invalid, milliseconds, rejectUnknown, resultsDropped } = require("./values.js");
+const { Later } = require("./verdict.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -100,6 +102,27 @@ class Message {
     this.#delivery.setProgress(Buffer.from(text.slice(0, Limit.PROGRESS)).toString());
   }
 
+  /** @type {api.Message<T>["loadCheckpoint"]} */
+  loadCheckpoint(initial) {
+    const { checkpoint } = this.#details;
+    return checkpoint?.length ? JSON.parse(checkpoint.toString()) : initial;
+  }
+
+  /** @param {unknown} value */
+  async saveCheckpoint(value) {
+    const { nextVisibleAt, leasedSince } = this.#details;
+    const delay = Math.max(Number(nextVisibleAt ?? 0) - Number(leasedSince ?? 0), 1);
+    await this.#request(SettleKind.EXTEND, { delay, checkpoint: Buffer.from(stringify(value, "the checkpoint")) });
+    if (this.#delivery.isStopping()) {
+      throw new Later(0);
+    }
+  }
+
+  /** @param {api.Message} message */
+  static deliveryOf(message) {
+    return /** @type {Message<unknown>} */ (message).#delivery;
+  }
+
   async ack() {
     const { resultDropped } = await this.#settle(SettleKind.ACK, { result: this.#delivery.jobResult });
     if (resultDropped && !this.#engine.queuesWithoutHistory.has(this.queue)) {
@@ -153,7 +176,17 @@ class Message {
       ...cancel.map(({ queue, ...target }) => ({ queue, kind: TxKind.CANCEL, cancel: target })),
       ...sends,
     ];
-    let commit = async () => (await engine.call({ op: Op.TX, fields: { items } })).fields.results;
+    const request = () => engine.call({ op: Op.TX, fields: { items } });
+    /** @param {unknown} error */
+    const withQueues = async (error) => {
+      const queues = send.filter((message) => OF_A_KIND in message).map(({ queue }) => queue);
+      if (!(error instanceof QueueNotFound) || queues.length === 0) {
+        throw error;
+      }
+      await createForKinds(async (fields) => engine.call({ op: Op.QUEUE_CREATE, fields }), queues);
+      return request();
+    };
+    let commit = async () => (await request().catch(withQueues)).fields.results;
     for (const queue of new Set(sends.map((item) => item.queue))) {
       const entries = sends.filter((item) => item.queue === queue).map((item) => item.send);
       const inner = commit;

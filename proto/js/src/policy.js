@@ -3,7 +3,15 @@
 const { Limit } = require("../generated/spec.js");
 const { invalid, milliseconds, rejectUnknown } = require("./values.js");
 
-/** @typedef {ReturnType<typeof resolvePolicy>} Policy */
+/**
+ * @typedef {ReturnType<typeof resolvePolicy>} Policy
+ * @typedef {object} KnownKinds What a handler of kinds has declared. Its worker takes no other tags.
+ * @property {Map<string, { tries?: number, timeLimit?: number }>} limits By tag.
+ * @property {string} [sharedSlots] The workers with the same value share their slots.
+ */
+
+/** @type {WeakMap<object, KnownKinds>} By handler. */
+const knownKinds = new WeakMap();
 
 const MIN_RUN = 16;
 
@@ -11,8 +19,9 @@ const MIN_RUN = 16;
  * Validates the options of a worker.
  * @param {string} queue
  * @param {Omit<import("../types/index.js").WorkOptions, "onError">} options
+ * @param {KnownKinds} [kinds]
  */
-function resolvePolicy(queue, options) {
+function resolvePolicy(queue, options, kinds) {
   const { concurrency = 1, ahead = 0, filter, isolateSuspects = true, ...times } = options;
   const { grace = "20s", giveUpAfter = "12h", ...leaseOptions } = times;
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > Limit.CREDIT) {
@@ -33,14 +42,14 @@ function resolvePolicy(queue, options) {
   }
   return {
     queue,
-    filter,
+    filter: kinds ? [...kinds.limits.keys()].join("||") : filter,
+    kinds,
     concurrency,
     ahead,
     isolate: isolateSuspects || undefined,
     maxRun: Math.min(Limit.BATCH, Math.max(MIN_RUN, 1 + ahead)),
     grace: milliseconds(grace, "grace"),
     giveUpAfter: limit,
-    overdueReason: `the handler exceeded give_up_after (${limit % 1000 === 0 ? `${limit / 1000}s` : `${limit}ms`})`,
     ...resolveLease(leaseOptions),
   };
 }
@@ -66,4 +75,31 @@ function resolveLease({ lease, interval, minLife, ...rest }) {
   return { lease: length, intervalShare, minLifeShare };
 }
 
-module.exports = { resolvePolicy };
+/**
+ * @param {Policy} policy
+ * @param {string} [tag]
+ */
+const timeLimit = (policy, tag = "") => policy.kinds?.limits.get(tag)?.timeLimit ?? policy.giveUpAfter;
+
+/**
+ * @param {Policy} policy
+ * @param {string} [tag]
+ */
+const tries = (policy, tag = "") => policy.kinds?.limits.get(tag)?.tries;
+
+/**
+ * @param {Policy} policy
+ * @param {import("./codec.js").Fields} message
+ */
+const isLastTry = (policy, { lastTry, failures, tag }) => lastTry || failures + 1 >= (tries(policy, tag) ?? Infinity);
+
+/**
+ * @param {Policy} policy
+ * @param {string} [tag]
+ */
+function overdueReason(policy, tag) {
+  const limit = timeLimit(policy, tag);
+  return `the handler exceeded give_up_after (${limit % 1000 === 0 ? `${limit / 1000}s` : `${limit}ms`})`;
+}
+
+module.exports = { isLastTry, knownKinds, overdueReason, resolvePolicy, timeLimit, tries };

@@ -11,6 +11,8 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const { MessageState, ModifyKind } = require("../generated/enums.js");
 const { InFlight, InvalidArgument, MessageNotFound, Timeout } = require("../generated/errors.js");
 const { Client } = require("./client.js");
+const { dispatcherOf } = require("./kinds/dispatch.js");
+const { byQueue, Jobs } = require("./kinds/jobs.js");
 const { addTestNode, removeTestNode } = require("./redirect.js");
 const { makeMessage, resultOf } = require("./test-message.js");
 const { Resetter } = require("./test-reset.js");
@@ -151,9 +153,10 @@ async function drain(client, ...[name, handler, { timeout = "30s", strict = fals
 
 /**
  * @param {Client} client
- * @param {Parameters<api.TestServer["drainBundle"]>} args
+ * @param {Record<string, import("../types/index.js").Handler<any>>} handlers By queue.
+ * @param {api.DrainOptions} [options]
  */
-async function drainBundle(client, ...[bundle, handlers, { timeout = "30s", ...options } = {}]) {
+async function drainAll(client, handlers, { timeout = "30s", ...options } = {}) {
   const deadline = performance.now() + milliseconds(timeout, "timeout");
   let wasBusy;
   do {
@@ -166,7 +169,25 @@ async function drainBundle(client, ...[bundle, handlers, { timeout = "30s", ...o
       }
     }
   } while (wasBusy);
+}
+
+/**
+ * @param {Client} client
+ * @param {Parameters<api.TestServer["drainBundle"]>} args
+ */
+async function drainBundle(client, ...[bundle, handlers, options]) {
+  await drainAll(client, handlers, options);
   return client.queue(bundle.queue).bundle(bundle.name).status();
+}
+
+/**
+ * @param {Client} client
+ * @param {Parameters<api.TestServer["drainJobs"]>} args
+ */
+async function drainJobs(client, ...[jobs, options]) {
+  const groups = [...byQueue(await Jobs.prepare(/** @type {Jobs} */ (jobs)))];
+  const handlers = groups.map(([queue, kinds]) => [queue, dispatcherOf(kinds, { gathers: false })]);
+  await drainAll(client, Object.fromEntries(handlers), { strict: true, ...options });
 }
 
 /** @type {typeof api.startServer} */
@@ -182,6 +203,7 @@ async function startServer() {
     fireAll: (queue) => fireAll(client, queue),
     drain: (name, handler, options) => drain(client, name, /** @type {any} */ (handler), options),
     drainBundle: (bundle, handlers, options) => drainBundle(client, bundle, /** @type {any} */ (handlers), options),
+    drainJobs: (jobs, options) => drainJobs(client, jobs, options),
     close: () => client.close().finally(() => kill().finally(() => removeTestNode(address))),
   };
 }

@@ -9,6 +9,8 @@ const { openChannel } = require("./channel.js");
 const { Consumer } = require("./core/consumer.js");
 const { Dispatcher } = require("./core/dispatcher.js");
 const { Turns } = require("./core/isolation.js");
+const { SharedSlots } = require("./core/shared-slots.js");
+const { overdueReason } = require("./policy.js");
 const { Slots } = require("./slots.js");
 
 /** @import { Command, Report } from "./channel.js" */
@@ -16,6 +18,8 @@ const { Slots } = require("./slots.js");
 const dispatcher = new Dispatcher(workerData);
 /** @type {Map<number, Consumer>} */
 const consumers = new Map();
+/** @type {Map<string, SharedSlots>} */
+const slotsByName = new Map();
 const isolationTurns = new Turns();
 /** @type {(report: Report) => void} */
 const report = openChannel(/** @type {import("node:worker_threads").MessagePort} */ (parentPort), obey);
@@ -39,7 +43,8 @@ function log({ queue }, text) {
 /** @param {import("./policy.js").Policy} policy */
 function logBlocked(policy) {
   const effect = "The worker takes no messages until it returns; restart the process if it does not";
-  log(policy, `${policy.overdueReason}, and the event loop is blocked. ${effect}`);
+  const cause = policy.kinds ? "a handler exceeded its time limit" : overdueReason(policy);
+  log(policy, `${cause}, and the event loop is blocked. ${effect}`);
 }
 
 /**
@@ -76,9 +81,19 @@ function remoteExecutor({ worker, policy, slots }) {
     blocked: () => logBlocked(policy),
     ended: (error) => {
       consumers.delete(worker);
+      slotsByName.delete(policy.kinds?.sharedSlots ?? "");
       report({ worker, type: "ended", error: typeof error === "object" ? plain(error) : error });
     },
   };
+}
+
+/** @param {import("./policy.js").Policy} policy */
+function sharedSlots({ kinds, concurrency }) {
+  const name = kinds?.sharedSlots;
+  if (name && !slotsByName.has(name)) {
+    slotsByName.set(name, new SharedSlots(concurrency));
+  }
+  return name ? slotsByName.get(name) : undefined;
 }
 
 /** @param {Command} command */
@@ -88,7 +103,8 @@ function obey(command) {
   }
   const { worker } = command;
   if (command.type === "start") {
-    const consumer = new Consumer(dispatcher, command.policy, remoteExecutor(command), isolationTurns);
+    const { policy } = command;
+    const consumer = new Consumer(dispatcher, policy, remoteExecutor(command), isolationTurns, sharedSlots(policy));
     consumers.set(worker, consumer);
     consumer.start();
   } else if (command.type === "returned") {
@@ -101,6 +117,9 @@ function obey(command) {
     consumers.get(worker)?.progressed(command.receipt, command.text);
   } else if (command.type === "paused") {
     consumers.get(worker)?.paused(command.receipt, command.pause);
+  } else if (command.type === "pausing") {
+    consumers.get(worker)?.releaseGroup(command.group);
+    report(command); // The program's thread has started none of that group meanwhile.
   } else if (command.type === "responded") {
     consumers.get(worker)?.responded();
   } else {

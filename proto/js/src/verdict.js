@@ -6,7 +6,7 @@ const { SettleKind } = require("../generated/enums.js");
 const { OUTAGE } = require("../generated/reserve.js");
 const { Limit } = require("../generated/spec.js");
 const { EXCUSED, lacksRoom } = require("./core/call.js");
-const { describe, isError, milliseconds } = require("./values.js");
+const { describe, isError, milliseconds, rejectUnknown } = require("./values.js");
 
 /** @import { Duration } from "../types/values.js" */
 
@@ -87,9 +87,14 @@ class Retry extends Error {
 class Later extends Error {
   name = "Later";
 
-  /** @param {Duration} after */
-  constructor(after) {
+  /**
+   * @param {Duration} after
+   * @param {{ wholeGroup?: boolean }} [options]
+   */
+  constructor(after, { wholeGroup = false, ...rest } = {}) {
     super("the handler postponed the message");
+    rejectUnknown(rest);
+    this.wholeGroup = wholeGroup;
     this.after = delayOf(after);
   }
 }
@@ -121,7 +126,7 @@ function verdictOf(error) {
     return { kind: SettleKind.FAIL, reason: reasonOf(withCausesAndStack(error)) };
   }
   if (asked instanceof Later) {
-    return { kind: SettleKind.RELEASE, delay: asked.after };
+    return { kind: SettleKind.RELEASE, delay: asked.after, pauseGroup: asked.wholeGroup ? true : undefined };
   }
   const [, ...causes] = unwrap(asked);
   const reason = reasonOf([attempt(() => String(asked.message)), ...causes.map(describe)].join("\ncaused by: "));

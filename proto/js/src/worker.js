@@ -10,7 +10,7 @@ const { rejection } = require("./core/call.js");
 const { Delivery } = require("./delivery.js");
 const { HandlersAbandoned } = require("./error.js");
 const { Message } = require("./message.js");
-const { resolvePolicy } = require("./policy.js");
+const { isLastTry, knownKinds, overdueReason, resolvePolicy } = require("./policy.js");
 const { Reader } = require("./reader.js");
 const { Allowance, currentAllowance } = require("./reserve.js");
 const { Progress, Slots } = require("./slots.js");
@@ -66,8 +66,11 @@ class Worker {
     this.#end = resolve;
   });
   done = this.#ended.then((error) => (error ? Promise.reject(error) : undefined));
+  /** @type {Set<string>} Groups whose pause the lease thread may not know of yet. */
+  #pausing = new Set();
   #queuedStarts = 0;
   #stopping = false;
+  #isStopping = () => this.#stopping;
   #engine;
   #thread;
   #policy;
@@ -92,7 +95,7 @@ class Worker {
     if (isGeneratorFunction(handler)) {
       throw invalid("handler", `an ordinary or async function (${GENERATOR})`, handler);
     }
-    this.#policy = resolvePolicy(queue, options);
+    this.#policy = resolvePolicy(queue, options, knownKinds.get(handler));
     const memory = Slots.allocate(this.#policy.concurrency);
     this.#slots = new Slots(memory);
     this.#engine = engine;
@@ -122,6 +125,8 @@ class Worker {
       }
     } else if (report.type === "cancel") {
       this.#cancel(report.receipt, report.reason);
+    } else if (report.type === "pausing") {
+      this.#pausing.delete(report.group);
     } else if (report.type === "warning") {
       this.#report(rejection(report.error.code, report.error.details));
     } else {
@@ -147,12 +152,14 @@ class Worker {
   /** @type {(fields: Fields, ticket: number) => Promise<void>} */
   #run = async (fields, ticket) => {
     this.#queuedStarts--;
-    if (this.#stopping || !this.#slots.change(ticket, Progress.OFFERED, Progress.RUNNING)) {
+    const isPaused = this.#pausing.size > 0 && this.#pausing.has(fields.group);
+    if (this.#stopping || isPaused || !this.#slots.change(ticket, Progress.OFFERED, Progress.RUNNING)) {
       return; // The lease thread takes it back.
     }
     const delivery = new Delivery((text) => {
       this.#thread.send({ worker: this.#id, type: "progress", receipt, text }, "now");
-    });
+    }, this.#isStopping);
+    fields.lastTry = isLastTry(this.#policy, fields);
     const message = new Message(this.#engine, fields, delivery);
     const { receipt } = message;
     const { hooks } = this.#engine;
@@ -183,6 +190,10 @@ class Worker {
       await delivery.settling;
     }
     this.#running.delete(receipt);
+    if (verdict.pauseGroup && message.group) {
+      this.#pausing.add(message.group);
+      this.#thread.send({ worker: this.#id, type: "pausing", group: message.group });
+    }
     delivery.flushProgress();
     // The lease thread may ack on the evidence of the slot alone, which cannot hold a result.
     const succeeded =
@@ -194,9 +205,10 @@ class Worker {
       const mayWait = this.#queuedStarts > 0 && performance.now() - begunAt < QUICK;
       this.#thread.send({ worker: this.#id, type: "succeeded", receipts: [receipt] }, mayWait ? "mayWait" : "soon");
     } else {
-      // For that reason, a result must leave before another handler can block this thread.
+      // For that reason, a result must leave before another handler can block this thread. A pause must be quick too.
+      const isUrgent = verdict.jobResult || verdict.pauseGroup;
       const ending = delivery.result ? { result: delivery.result } : verdict;
-      this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, verdict.jobResult ? "now" : "soon");
+      this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, isUrgent ? "now" : "soon");
     }
   };
 
@@ -209,7 +221,10 @@ class Worker {
     if (reason === "gaveUp" || reason === "gaveUpWaiting") {
       const advice =
         reason === "gaveUp" ? "raise giveUpAfter if it needs longer" : "it waited for the cluster, and will run again";
-      const error = abortError(`${this.#policy.overdueReason} and was cancelled; ${advice}`, "gaveUp");
+      const error = abortError(
+        `${overdueReason(this.#policy, job?.message.tag)} and was cancelled; ${advice}`,
+        "gaveUp",
+      );
       if (job) {
         job.allowance.isGivenUp = true;
       }

@@ -5,6 +5,7 @@ import type { Attributes, Duration } from "./values.js";
 export * from "../generated/enums.js";
 export * from "../generated/errors.js";
 export { HandlersAbandoned, HoldfastError } from "./error.js";
+export * from "./kinds.js";
 export type { Attributes, Duration, records };
 
 export interface ClientOptions {
@@ -335,7 +336,7 @@ export interface Message<T = unknown> {
   /** The number of deliveries, including this one. */
   readonly deliveries: number;
   readonly failures: number;
-  /** Whether this is the last attempt, because one more failure reaches the queue's `maxFailures`. */
+  /** Whether this is the last attempt, by the queue's `maxFailures` or the `tries` of its kind. */
   readonly lastTry: boolean;
   /** The bundle that the message is a part of. To add a part, give it to a send as `bundle`. */
   readonly bundle: Bundle | undefined;
@@ -359,6 +360,13 @@ export interface Message<T = unknown> {
   setResultJson(value: unknown): void;
   /** Reports progress. A worker sends the latest text at most once a second. After `receive`, `extend` sends it. */
   setProgress(text: string): void;
+  /** The value that an earlier attempt of this job has saved last, or else `initial`. */
+  loadCheckpoint<C>(initial: C): C;
+  /**
+   * Stores a value of up to 4 KiB as JSON, which the next attempt gets, and renews the lease. If the worker is stopping,
+   * it then rejects with `Later`, so that the job goes on in another worker.
+   */
+  saveCheckpoint(value: unknown): Promise<void>;
   /** Removes the message. */
   ack(): Promise<void>;
   /** Counts a failure. The message comes again after `delay`, or by the queue's retry policy. */
@@ -423,7 +431,9 @@ export class Retry extends Error {
 
 /** Throw it in a handler to get the message again after this time, without counting a failure. */
 export class Later extends Error {
-  constructor(after: Duration);
+  /** With `wholeGroup`, no worker starts another message of its group before then, as after an HTTP 429. */
+  constructor(after: Duration, options?: { wholeGroup?: boolean });
+  readonly wholeGroup: boolean;
   readonly after: number;
 }
 

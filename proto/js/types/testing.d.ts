@@ -1,4 +1,14 @@
-import type { BundleName, BundleStatus, Client, Duration, Handler, Message, Outgoing, WorkOptions } from "./index.js";
+import type {
+  BundleName,
+  BundleStatus,
+  Client,
+  Duration,
+  Handler,
+  Jobs,
+  Message,
+  Outgoing,
+  WorkOptions,
+} from "./index.js";
 
 /**
  * Starts a single node with an empty data directory. It runs the program or command in HOLDFASTD, or else the
@@ -43,6 +53,8 @@ export interface TestServer {
     handlers: { [Name in keyof Bodies]: Handler<Bodies[Name]> },
     options?: DrainOptions,
   ): Promise<BundleStatus>;
+  /** Like `drain`, for all kinds that have a handler. `strict` is true by default, and a batch has one job. */
+  drainJobs(jobs: Jobs, options?: DrainOptions): Promise<void>;
   /** Closes the client, kills the node and deletes its data. */
   close(): Promise<void>;
 }

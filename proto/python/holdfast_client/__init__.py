@@ -1,4 +1,4 @@
-"""The client for the Holdfast message queue. Start with `Client` or `AsyncClient`."""
+"""The client for the Holdfast message queue. Start with `Jobs`, or with `Client` or `AsyncClient`."""
 
 from . import errors, records
 from ._async import AsyncClient, AsyncQueue, AsyncTopic
@@ -8,6 +8,9 @@ from ._calls import CancelReport
 from ._core.job import WorkOptions
 from ._error import HandlersAbandoned, TimeOutOfRange
 from ._hooks import Hooks
+from ._kinds.batch import BatchJob
+from ._kinds.jobs import Jobs
+from ._kinds.kind import JobFailed, Kind, KindOptions, Sent
 from ._message import AsyncMessage, BaseMessage, Message
 from ._outgoing import Outgoing, RetryPolicy, SendOptions
 from ._settings import ClientOptions
@@ -76,6 +79,7 @@ __all__ = [
     "AsyncTopic",
     "AttributeValue",
     "BaseMessage",
+    "BatchJob",
     "Bundle",
     "BundleCounts",
     "BundleState",
@@ -87,7 +91,11 @@ __all__ = [
     "HandlersAbandoned",
     "TimeOutOfRange",
     "Hooks",
+    "JobFailed",
     "JobState",
+    "Jobs",
+    "Kind",
+    "KindOptions",
     "Later",
     "Message",
     "Outgoing",
@@ -96,6 +104,7 @@ __all__ = [
     "Retry",
     "RetryPolicy",
     "SendOptions",
+    "Sent",
     "Topic",
     "WorkOptions",
     "Worker",

@@ -64,6 +64,7 @@ class AsyncConsumer:
 
     def __post_init__(self) -> None:
         check_handler(self._handler, asynchronous=True)
+        self._policy.follow(self._handler)
         if self._policy.in_processes:
             raise TypeError("processes needs a plain handler and Client; the handler can call asyncio.run")
 

@@ -75,8 +75,12 @@ def close(self: BaseBundle, body: Body | None = None, **options: Unpack[SendOpti
     """
     if body is None and not options:
         yield from _ask(self, Op.BUNDLE_CLOSE, {})
-        return
-    hooks, entries = self._runner.settings.hooks, [entry(body, options)]
+    else:
+        yield from close_with(self, entry(body, options))
+
+
+def close_with(self: BaseBundle, fields: Fields) -> Plan[None]:
+    hooks, entries = self._runner.settings.hooks, [fields]
     with hooked(hooks, self.queue, entries) if hooks else nullcontext(entries) as [final_job]:
         yield from _ask(self, Op.BUNDLE_CLOSE, {Field.FINAL_JOB: final_job})
 

@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterable, Mapping
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Literal, Unpack
 
 from ._core.call import Request
@@ -106,6 +106,12 @@ def _ensure(self: Named, fields: Fields) -> Plan[bool]:
 def create_if_missing(self: Named, defaults: QueueAttributes) -> Plan[bool]:
     """For the adapters, whose defaults must not replace what an operator has set. Returns False if it existed."""
     return _ensure(self, _with_attributes(self, defaults))
+
+
+def create_for_kinds(self: Caller, queues: Iterable[str]) -> Plan[None]:
+    """Create the missing ones with a history, so that statuses and results work."""
+    for name in queues:
+        yield from create_if_missing(Named(self._runner, name), {"keep_finished": timedelta(days=1)})
 
 
 def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:

@@ -9,6 +9,7 @@ from typing import Any, Literal, TypedDict, Unpack, cast
 
 from . import records
 from ._bundle import AsyncBundle, Bundle, BundleCounts
+from ._calls import create_for_kinds
 from ._core.call import Request
 from ._core.job import Job
 from ._core.repeat import unknown
@@ -19,7 +20,8 @@ from ._plan import Caller, Plan, awaitable, blocking
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import Field, Limit, Op
 from ._values import AttributeValue, Duration, Fields, milliseconds, seconds, to_datetime
-from .errors import MessageNotFound, StaleReceipt, TooLarge
+from ._verdict import Later
+from .errors import MessageNotFound, QueueNotFound, StaleReceipt, TooLarge
 from .records import GoneReason, MessageState, SettleKind, TxKind
 
 CancelCause = Literal["cancelled", "lease_lost", "gave_up", "stopping"]
@@ -96,7 +98,7 @@ class BaseMessage(Caller):
 
     @property
     def last_try(self) -> bool:
-        """Whether this is the last attempt, because one more failure reaches the queue's `max_failures`."""
+        """Whether this is the last attempt, by the queue's `max_failures` or the `tries` of its kind."""
         return bool(self._fields.get(Field.LAST_TRY))
 
     @property
@@ -155,6 +157,11 @@ class BaseMessage(Caller):
         if self._job:
             self._job.set_progress(self._progress)
 
+    def load_checkpoint(self, default: Any = None) -> Any:
+        """The value that an earlier attempt of this job has saved last, or `default`."""
+        saved = self._fields.get(Field.CHECKPOINT)
+        return json.loads(saved) if saved else default
+
     def _entry(self, kind: int) -> Fields:
         """The fields of a settle that come from the message."""
         entry: Fields = {Field.RECEIPT: self.receipt}
@@ -178,11 +185,18 @@ def _settling(messages: Sequence[BaseMessage], results: list[Fields]) -> Iterato
                 message._job.report(bool(results), results[index] if results else None)
 
 
-def _settle(message: BaseMessage, kind: SettleKind, delay: Duration | None = None, reason: str = "") -> Plan[None]:
+def _settle(
+    message: BaseMessage,
+    kind: SettleKind,
+    delay: Duration | None = None,
+    reason: str = "",
+    checkpoint: bytes | None = None,
+) -> Plan[None]:
     entry = {
         **message._entry(kind),
         Field.DELAY: None if delay is None else milliseconds(delay, "delay"),
         Field.REASON: reason or None,
+        Field.CHECKPOINT: checkpoint,
     }
     results: list[Fields] = []
     with _settling([] if kind == SettleKind.EXTEND else [message], results):
@@ -229,6 +243,18 @@ def extend(self: BaseMessage, lease: Duration) -> Plan[None]:
     return _settle(self, SettleKind.EXTEND, seconds(lease, "lease"))
 
 
+def save_checkpoint(self: BaseMessage, value: Any) -> Plan[None]:
+    """Store a value of up to 4 KiB as JSON, which the next attempt gets from `load_checkpoint`, and renew the lease.
+
+    If the worker is stopping, it then raises `Later`, so that the job goes on in another worker.
+    """
+    lease_ms = self._fields.get(Field.NEXT_VISIBLE_AT, 0) - self._fields.get(Field.LEASED_SINCE, 0)
+    checkpoint = encode_body(None, {"json": value})
+    yield from _settle(self, SettleKind.EXTEND, max(lease_ms, 1) / 1000, checkpoint=checkpoint)
+    if self._job and self._job.is_stopping:
+        raise Later(0)
+
+
 def finish(self: BaseMessage, *, send: Iterable[Outgoing] = ()) -> Plan[list[records.TxResult]]:
     """Ack the message and send others, atomically. Those that name no queue go to this message's queue.
 
@@ -271,7 +297,14 @@ def _transact(
             [entry] = stack.enter_context(hooked(hooks, queue, [outgoing._fields])) if hooks else [outgoing._fields]
             items.append({Field.QUEUE: queue, Field.KIND: TxKind.SEND, Field.SEND: entry})
         with _settling(acks, results):
-            results += (yield Request(Op.TX, {Field.ITEMS: items})).fields[Field.RESULTS]
+            try:
+                reply = yield Request(Op.TX, {Field.ITEMS: items})
+            except QueueNotFound:
+                if not (missing := {queue for queue, outgoing in sends if outgoing._is_of_a_kind}):
+                    raise
+                yield from create_for_kinds(caller, missing)
+                reply = yield Request(Op.TX, {Field.ITEMS: items})
+            results += reply.fields[Field.RESULTS]
     return [records.TxResult.decode(result) for result in results]
 
 
@@ -321,6 +354,7 @@ class Message(BaseMessage):
     release = blocking(release)
     reject = blocking(reject)
     extend = blocking(extend)
+    save_checkpoint = blocking(save_checkpoint)
     finish = blocking(finish)
 
 
@@ -340,4 +374,5 @@ class AsyncMessage(BaseMessage):
     release = awaitable(release)
     reject = awaitable(reject)
     extend = awaitable(extend)
+    save_checkpoint = awaitable(save_checkpoint)
     finish = awaitable(finish)

@@ -128,12 +128,13 @@ def entry(body: Body | None, options: SendOptions) -> Fields:
 class Outgoing:
     """A message for a batch or a transaction. It takes the arguments of `Queue.send`."""
 
-    __slots__ = ("queue", "_fields")
+    __slots__ = ("queue", "_fields", "_is_of_a_kind")
 
     def __init__(self, body: Body | None = None, *, queue: str | None = None, **options: Unpack[SendOptions]) -> None:
         self.queue = queue
         """In a transaction: the queue to send it to."""
         self._fields = entry(body, options)
+        self._is_of_a_kind = False  # Then a missing queue is created.
 
 
 @contextmanager

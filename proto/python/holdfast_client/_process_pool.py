@@ -33,6 +33,7 @@ PROGRESS_DELAY = 0.1  # seconds
 CHECK_EVERY = 0.05  # how often a waiting thread looks for a cancellation
 KILL_AFTER_CANCEL = AFTER_CANCEL - 1  # early enough for a stop to release the message
 EXIT_WITHIN = 5.0  # for an idle child, when the worker ends
+STOPPING = "stopping"  # tells a child that the worker has begun to stop
 
 
 class ProcessDied(Exception):
@@ -112,7 +113,7 @@ class ProcessPool(ThreadPool):
 
     def _exchange(self, job: Job, child: Child) -> tuple[bool, Verdict | None]:
         """Whether the handler has started, and its verdict. Without one, the child has died or must be killed."""
-        started, cancelled_at = False, math.inf
+        started, knows_of_stop, cancelled_at = False, False, math.inf
         with suppress(EOFError, OSError):
             child.channel.send(fields := job.fields)  # a second delivery replaces them
             while not _is_given_up(job):
@@ -127,6 +128,9 @@ class ProcessPool(ThreadPool):
                         job.report(settling, result)
                 elif ready:
                     break
+                if job.is_stopping and not knows_of_stop:
+                    knows_of_stop = True
+                    child.channel.send(STOPPING)
                 if job.cancellation and cancelled_at == math.inf:
                     cancelled_at = time.monotonic()
                     child.channel.send(job.cancellation)
@@ -190,10 +194,12 @@ def _child_main(runner: ThreadRunner, handler: Handler, channel: Connection) -> 
     def listen() -> None:
         try:
             while (order := channel.recv()) is not None:
-                if not isinstance(order, Cancellation):
+                if isinstance(order, dict):
                     job = ParentsJob(order, channel, sending)
                     message = Message(runner, order, job)
                     work.put((job, message))
+                elif order == STOPPING:
+                    job.is_stopping = True
                 else:
                     job.cancellation = order
                     message.cancelled.set()

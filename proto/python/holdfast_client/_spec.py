@@ -572,6 +572,7 @@ class Limit:
     PROGRESS: Final = 256
     RESULT: Final = 65536
     SESSION_WINDOW: Final = 1024
+    TAG: Final = 64
 
 
 READ_ONLY: Final = frozenset({

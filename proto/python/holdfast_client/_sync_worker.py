@@ -22,6 +22,7 @@ class Consumer:
 
     def __post_init__(self) -> None:
         check_handler(self._handler, asynchronous=False)
+        self._policy.follow(self._handler)
 
     def _executor(self) -> Executor:
         if not self._policy.in_processes:

@@ -131,6 +131,7 @@ class ThreadPool(Executor):
                 continue
             self._busy[job] = number
             outcome = self._handle(job, self._messages[job]) if self.worker.begin(job) else None
+            self.worker.will_return(job, outcome)
             keeps_slot = self._busy.pop(job, None) is not None
             self.io.mailbox.post(partial(self._returned, job, outcome))
         self._idents.discard(threading.get_ident())

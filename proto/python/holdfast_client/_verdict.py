@@ -5,14 +5,17 @@ import logging
 import traceback
 from contextlib import suppress
 from functools import partial
+from typing import TYPE_CHECKING
 
 from ._core.job import EXCUSED_DELAY
 from ._core.worker import Verdict, postponement
-from ._message import BaseMessage
 from ._room import NO_ROOM, OUTAGE
 from ._spec import Field, Limit
 from ._values import Duration, milliseconds
 from .records import SettleKind
+
+if TYPE_CHECKING:
+    from ._message import BaseMessage
 
 log = logging.getLogger("holdfast")
 
@@ -28,11 +31,16 @@ class Retry(Exception):
 
 
 class Later(Exception):
-    """Raise it in a handler to get the message again `after` this time, without counting a failure."""
+    """Raise it in a handler to get the message again `after` this time, without counting a failure.
 
-    def __init__(self, after: Duration) -> None:
+    With `whole_group`, no worker starts another message of its group before then, as after an HTTP 429.
+    """
+
+    def __init__(self, after: Duration, *, whole_group: bool = False) -> None:
         super().__init__(after)
         self._verdict: Verdict = SettleKind.RELEASE, {Field.DELAY: _delay(after)}
+        if whole_group:
+            self._verdict[1][Field.PAUSE_GROUP] = True
 
 
 class Reject(Exception):
@@ -92,7 +100,7 @@ def with_heading(exceptions: list[str], trace: str) -> str:
     return "\n".join(["\ncaused by ".join(lines), trace]).strip()
 
 
-def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
+def verdict(message: "BaseMessage", error: BaseException | None) -> Verdict:
     if error is None:
         if message._job and message._job.saw_cancellation:
             return SettleKind.RELEASE, {}

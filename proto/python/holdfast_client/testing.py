@@ -12,8 +12,12 @@ from ._async import AsyncClient
 from ._async_worker import AsyncHandler
 from ._bundle import BaseBundle
 from ._caller_pool import CallerPool, can_use_this_thread
+from ._calls import create_for_kinds
 from ._executor import stop_workers
+from ._kinds.dispatch import AsyncDispatch, BlockingDispatch, is_async
+from ._kinds.jobs import Jobs
 from ._message import BaseMessage
+from ._plan import blocking
 from ._settings import ClientOptions, Redirection, redirections
 from ._sync import Client
 from ._test_message import make_async_message, make_message, result_of
@@ -199,6 +203,31 @@ class Server:
                 left = max(deadline - time.monotonic(), 0)
                 await self.drain_async(queue, handlers[queue], strict=strict, timeout=left)
         return await asyncio.to_thread(self.client.queue(bundle.queue).bundle(bundle.name).status)
+
+    def drain_jobs(self, jobs: Jobs, *, strict: bool = True, timeout: Duration = timedelta(seconds=30)) -> None:
+        """Like `drain`, for all kinds that have a handler, until all their queues are idle. A batch has one job."""
+        deadline, kinds = time.monotonic() + seconds(timeout, "timeout"), jobs._handled()
+        if all(map(is_async, kinds)):
+            return asyncio.run(self.drain_jobs_async(jobs, strict=strict, timeout=timeout))
+        blocking(create_for_kinds)(self.client, queues := {kind.queue for kind in kinds})
+        while busy := [queue for queue in sorted(queues) if self._busy(queue, deadline)]:
+            for queue in busy:
+                handler = BlockingDispatch([kind for kind in kinds if kind.queue == queue], gathers=False)
+                self.drain(queue, handler, strict=strict, timeout=max(deadline - time.monotonic(), 0))
+
+    async def drain_jobs_async(
+        self, jobs: Jobs, *, strict: bool = True, timeout: Duration = timedelta(seconds=30)
+    ) -> None:
+        """Like `drain_jobs`, in a running event loop, for async handlers. It closes that loop's client of `jobs`."""
+        deadline, kinds = time.monotonic() + seconds(timeout, "timeout"), jobs._handled()
+        await asyncio.to_thread(blocking(create_for_kinds), self.client, queues := {kind.queue for kind in kinds})
+        try:
+            while busy := [queue for queue in sorted(queues) if await asyncio.to_thread(self._busy, queue, deadline)]:
+                for queue in busy:
+                    handler = AsyncDispatch([kind for kind in kinds if kind.queue == queue], gathers=False)
+                    await self.drain_async(queue, handler, strict=strict, timeout=max(deadline - time.monotonic(), 0))
+        finally:
+            await jobs.close_async()
 
     def _busy(self, queue: str, deadline: float) -> bool:
         stats = self.client.queue(queue).stats()

@@ -16,7 +16,7 @@ from .repeat_rules import CERTAIN_DOC, SUCCEEDED_DOC, Syntax, is_read_only, stat
 INITIALISMS = {"id": "ID", "ok": "OK", "ttl": "TTL", "tls": "TLS", "cpu": "CPU", "io": "IO"}
 LIMITS = (
     "FRAME_BYTES ITEMS BATCH BATCH_BYTES CREDIT SESSION_WINDOW ITERATIONS_MIN ITERATIONS WAIT_MS GRACE_MS LIST PROGRESS "
-    "RESULT LEASE_MAX_MS"
+    "TAG RESULT LEASE_MAX_MS"
 )
 # The Go type, the test for presence, and the name of the encoder's and the decoder's method.
 SIMPLE = {

@@ -152,7 +152,6 @@ def application(name: str):
 SPECIAL = [
     ("docs/recipes.md", "def build_report", changed(ending="reject")),
     ("docs/recipes.md", "class ErrorTracker", changed(ending="fail", prints="reported ZeroDivisionError")),
-    ("docs/recipes.md", "chores", changed(seed="holdfast queue ensure chores; holdfast send chores ann --tag invite")),
     ("docs/customers.md", "def sync", changed(seed=send("sync/free") + "; holdfast queue create sync/pro")),
     ("docs/clients/python.md", "client.serve(", changed(seed=send("mail"))),
     ("docs/examples/job-page.mjs", "", changed(seed=send("reports", '{"pages": 2}'))),
@@ -191,6 +190,8 @@ SPECIAL = [
     ("docs/examples/spring-boot/src/main/java/shop/Orders.java", "", application("spring-boot")),
 ]
 
+SHOPS = "python", "typescript", "go", "java"
+
 # The path of a sample, a text in it, and why it is not run twice here.
 NOT_RUN = [
     ("docs/cli.md", "holdfast worker", "The command is a placeholder."),
@@ -205,7 +206,8 @@ NOT_RUN = [
     ("docs/clients/python.md", "def test_", "It is a unit test, whose handler only records."),
     ("docs/django.md", "def test_", "It is a unit test; frameworks/test_django.py runs it."),
     ("docs/examples/fastapi/test_shop.py", "", "It is a unit test; applications/check runs it."),
-    ("docs/recipes.md", "views.receive(", "It only prints; python/test_pages.py runs it."),
+    ("docs/kinds.md", "def import_rows", "Its handlers only print; kinds/test_pages.py runs it."),
+    *[(f"docs/start/{page}.md", "", "Its handlers only print; kinds/test_pages.py runs it.") for page in SHOPS],
     ("docs/recipes.md", "def test_", "It is a unit test of a send; twice.py runs it once."),
     ("docs/recipes.md", "def book(", "It runs its one transaction twice itself, and install/readme.sh checks that."),
     ("docs/examples/long_job.c", "", "It kills its first worker itself, and cluster/test_examples.c checks that."),

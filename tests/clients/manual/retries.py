@@ -8,10 +8,14 @@ from samples import ROOT, all_samples
 
 HOUR_MS = 3_600_000
 UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": HOUR_MS}
-LIMIT = re.compile(r"(max_?failures|maxReceiveCount)[\"']?\s*[=:(]\s*(\d+)", re.IGNORECASE)
+LIMIT = re.compile(r"(max_?failures|maxReceiveCount|\btries)[\"']?\s*[=:(]\s*(\d+)", re.IGNORECASE)
 DEFAULTS = dict(re.findall(r"^\| `(\w+)` \| \w+ \| (\w+) \|", (ROOT / "docs/attributes.md").read_text(), re.MULTILINE))
 # These show a dead letter, and the reader shall not wait an hour for it.
-MEANT_TO_FAIL = {("docs/tutorial.md", "emails"), ("docs/bundles.md", "rows"), ("docs/troubleshooting.md", "orders")}
+MEANT_TO_FAIL = {
+    ("docs/tutorial.md", "tries=3"),
+    ("docs/bundles.md", " rows "),
+    ("docs/troubleshooting.md", " orders "),
+}
 # These consumers fail a job by letting its lease end.
 BY_LEASE = ("docs/sqs.md", "docs/mns.md", "docs/beanstalk.md")
 
@@ -41,7 +45,7 @@ def main() -> int:
     for sample in all_samples():
         for line in sample.text.splitlines():
             limit = LIMIT.search(line)
-            if limit and not any(sample.path == page and f" {queue} " in line for page, queue in MEANT_TO_FAIL):
+            if limit and not any(sample.path == page and text in line for page, text in MEANT_TO_FAIL):
                 checked += 1
                 span_ms = shortest_span_ms(line, int(limit[2]), sample.path in BY_LEASE)
                 if 0 < int(limit[2]) and span_ms < HOUR_MS:

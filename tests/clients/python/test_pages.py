@@ -66,13 +66,6 @@ def test_the_tests_of_the_first_lines_leave_the_real_cluster_alone(holdfast, run
     assert holdfast.client.ops.queue_list().queue_infos == []
 
 
-def test_the_recipe_for_many_jobs_in_one_call(holdfast, capsys):
-    recipe = re.search(r"^```python\n(views = .*?)^```", (ROOT / "docs/recipes.md").read_text(), re.M | re.S)[1]
-    exec(recipe, {"client": holdfast.client})
-    assert capsys.readouterr().out == "received ['/home', '/cart', '/home']\n"
-    assert holdfast.client.queue("views").stats().acked_total == 3
-
-
 def test_order_timeout(holdfast):
     assert run_until("order-2 was not paid in time", signal.SIGTERM, EXAMPLES / "order_timeout.py") == (0, "")
     expect_all_done(holdfast.client.queue("order-timeouts"))

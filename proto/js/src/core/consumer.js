@@ -10,6 +10,7 @@ const { GoneReason, MessageState, SettleKind } = require("../../generated/enums.
 const { BLANK, Limit, messageRecord } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
+const { isLastTry, overdueReason, timeLimit, tries } = require("../policy.js");
 const { Reader } = require("../reader.js");
 const { Progress } = require("../slots.js");
 const { resultsDropped } = require("../values.js");
@@ -17,20 +18,28 @@ const { after, EXCUSED } = require("./call.js");
 const { Isolation } = require("./isolation.js");
 const { AFTER_CANCEL, Overdue } = require("./overdue.js");
 const { Settler } = require("./settler.js");
+const { patience } = require("./shared-slots.js");
 const { Subscription } = require("./subscription.js");
 
 /** @import { Fields } from "../codec.js" */
 /** @import { Outcome, Reply } from "./call.js" */
 /**
  * @typedef {"cancelled" | "lost" | "gaveUp" | "gaveUpWaiting" | "stopping"} Cancellation
- * @typedef {{ kind: number, delay?: number, backoff?: boolean, reason?: string, jobResult?: Uint8Array }} Verdict How to
- *   settle a message. With `backoff`, the node cuts the delay to the queue's `maxDelay`.
+ * @typedef {object} Verdict How to settle a message.
+ * @property {number} kind
+ * @property {number} [delay]
+ * @property {boolean} [backoff] The node cuts the delay to the queue's `maxDelay`.
+ * @property {true} [pauseGroup]
+ * @property {string} [reason]
+ * @property {Uint8Array} [jobResult]
+ *
  * @typedef {Verdict | { result: Fields }} Ending `result` is that of a handler that settled its message itself.
  *
  * @typedef {object} Job Its times are those of `performance.now()`.
  * @property {Buffer} [undecoded] Until the handler has begun.
  * @property {Fields} message The fields of `LEASE_FIELDS`.
  * @property {"waiting" | "running" | "settling" | "ended"} state
+ * @property {number} arrivedAt
  * @property {number} lease
  * @property {number} extraLease Added to each renewal of a suspect that has outlasted its isolation. After a crash, the
  *   others return first.
@@ -68,6 +77,8 @@ const blankLease = () => ({
   deliveries: 0,
   failures: 0,
   lastTry: false,
+  tag: "",
+  group: "",
 });
 /** What this thread decodes of a message. Times stay numbers. */
 const LEASE_FIELDS = {
@@ -101,6 +112,10 @@ class Consumer {
   /** @type {HoldfastError | "abandoned" | undefined} */
   #error;
   #overdue = new Overdue();
+  /** @type {Set<Job>} They pause their groups, and the cluster has not confirmed that yet. */
+  #pausing = new Set();
+  /** Since when jobs have waited for a shared slot, and none has got one. */
+  #starvedSince = Infinity;
   #following = 0;
   #blocked = false;
   #stopping = false;
@@ -116,14 +131,16 @@ class Consumer {
   #subscription;
   #settler;
   #isolation;
+  #sharedSlots;
 
   /**
    * @param {import("./dispatcher.js").Dispatcher} dispatcher
    * @param {import("../policy.js").Policy} policy
    * @param {Executor} executor
    * @param {import("./isolation.js").Turns} turns
+   * @param {import("./shared-slots.js").SharedSlots} [sharedSlots]
    */
-  constructor(dispatcher, policy, executor, turns) {
+  constructor(dispatcher, policy, executor, turns, sharedSlots) {
     const { queue, filter, lease, isolate, maxRun } = policy;
     const tick = Math.max(Math.min(policy.giveUpAfter / 20, LEASE_TICK), MIN_TICK);
     this.#dispatcher = dispatcher;
@@ -153,6 +170,12 @@ class Consumer {
       defer: (suspect, delay) => this.#settle(suspect, { kind: SettleKind.RELEASE, delay, backoff: true }, true),
     };
     this.#isolation = new Isolation(host, turns);
+    this.#sharedSlots = sharedSlots;
+    sharedSlots?.join({
+      running: () => policy.concurrency - this.#freeTickets.length,
+      places: () => this.#jobs.size - this.#following,
+      startNext: () => this.#startNext(),
+    });
   }
 
   start() {
@@ -187,6 +210,9 @@ class Consumer {
     if ("result" in ending) {
       this.#settled(job, { fields: ending.result, clockOffset: 0 });
       return this.#advance();
+    }
+    if (ending.pauseGroup && job.message.group) {
+      this.#pausing.add(job);
     }
     // Only the cluster knows whether a lease is lost, so a success is then offered.
     if (job.cancellation && (job.cancellation !== "lost" || ending.kind !== SettleKind.ACK)) {
@@ -240,7 +266,8 @@ class Consumer {
     }
     const capacity = this.#policy.concurrency + (this.#subscription.mayPrefetch ? this.#policy.ahead : 0);
     const held = this.#jobs.size - freed;
-    const room = Math.min(capacity - (held - this.#following), HELD_PER_PLACE * capacity - held);
+    const shared = this.#sharedSlots?.room(this.#jobs.size - this.#following, capacity) ?? Infinity;
+    const room = Math.min(capacity - (held - this.#following), HELD_PER_PLACE * capacity - held, shared + freed);
     return this.#isolation.probing ? Math.min(room, 1) : room;
   }
 
@@ -248,16 +275,19 @@ class Consumer {
   #deliver({ fields, clockOffset }) {
     /** @type {Job | undefined} */
     let previous;
+    const now = performance.now();
     for (const undecoded of fields.messages) {
       const message = decode(LEASE_FIELDS, new Reader(undecoded));
       let job = this.#jobs.get(message.receipt);
       if (!job) {
         const expiresAt = message.nextVisibleAt - clockOffset;
-        const lease = message.leasedSince ? message.nextVisibleAt - message.leasedSince : expiresAt - performance.now();
+        const lease = message.leasedSince ? message.nextVisibleAt - message.leasedSince : expiresAt - now;
+        message.lastTry = isLastTry(this.#policy, message);
         job = {
           undecoded,
           message,
           state: "waiting",
+          arrivedAt: now,
           lease,
           extraLease: 0,
           expiresAt,
@@ -354,22 +384,68 @@ class Consumer {
   }
 
   #startHandlers() {
+    if (this.#sharedSlots) {
+      return this.#sharedSlots.fill();
+    }
     while (this.#startable.length > 0 && this.#freeTickets.length > 0 && !this.#holdsBack) {
+      this.#startFirst();
+    }
+  }
+
+  /** A shared slot is free. Returns whether a job has taken it. */
+  #startNext() {
+    const free = this.#freeTickets.length;
+    this.#isolation.advance();
+    while (this.#startable.length > 0 && this.#freeTickets.length === free && !this.#holdsBack) {
+      this.#startFirst();
+    }
+    return this.#freeTickets.length < free;
+  }
+
+  #startFirst() {
+    const job = /** @type {Job} */ (this.#startable.shift());
+    if (job.state === "waiting" && job.expiresAt - performance.now() < job.lease * this.#policy.minLifeShare) {
+      this.#release(job);
+    } else {
+      this.#start(job);
+    }
+  }
+
+  /**
+   * The handlers of other queues have the slots, perhaps for hours.
+   * @param {number} now
+   */
+  #releaseStarved(now) {
+    if (this.#startable.length > 0) {
+      this.#starvedSince = Math.min(this.#starvedSince, now);
+    }
+    const since = now - patience(now - this.#starvedSince);
+    while (this.#startable.length > 0 && Math.max(this.#startable[0].arrivedAt, this.#starvedSince) <= since) {
       const job = /** @type {Job} */ (this.#startable.shift());
-      if (job.state === "waiting" && job.expiresAt - performance.now() < job.lease * this.#policy.minLifeShare) {
+      if (job.state === "waiting") {
         this.#release(job);
-      } else {
-        this.#start(job);
+      }
+    }
+  }
+
+  /** @param {string} group It is being paused. The rest of a run goes back with its first message. */
+  releaseGroup(group) {
+    for (const job of this.#jobs.values()) {
+      if (job.message.group === group && !job.following && this.#takeBack(job)) {
+        this.#release(job);
       }
     }
   }
 
   /** @param {Job} job */
   #start(job) {
-    if (job.state === "waiting" && job.cancellation === "cancelled") {
+    const isPaused =
+      this.#pausing.size > 0 && [...this.#pausing].some(({ message }) => message.group === job.message.group);
+    if (job.state === "waiting" && (job.cancellation === "cancelled" || isPaused)) {
       this.#release(job);
-    } else if (job.state === "waiting" && job.undecoded) {
+    } else if (job.state === "waiting" && job.undecoded && this.#sharedSlots?.hasFree !== false) {
       job.state = "running";
+      this.#starvedSince = Infinity;
       job.ticket = /** @type {number} */ (this.#freeTickets.pop());
       this.#executor.slots.offer(job.ticket);
       this.#executor.run(job.undecoded, job.ticket);
@@ -394,7 +470,7 @@ class Consumer {
    * @param {Verdict} verdict
    */
   #settle(job, verdict, untouched = false, unstarted = untouched) {
-    const { kind, delay, backoff, reason, jobResult } = verdict;
+    const { kind, delay, backoff, pauseGroup, reason, jobResult } = verdict;
     const { receipt, id } = job.message;
     /** @param {Outcome} outcome */
     const done = (outcome) => {
@@ -422,7 +498,8 @@ class Consumer {
     // A full disk can reject a failure for a long time.
     const needsNoSpace = kind === SettleKind.ACK || kind === SettleKind.RELEASE;
     const freesPlace = needsNoSpace && !job.follower && !untouched && !this.#isolation.probing;
-    const entry = { receipt, delay, reason, result: jobResult };
+    const maxFailures = kind === SettleKind.FAIL ? tries(this.#policy, job.message.tag) : undefined;
+    const entry = { receipt, delay, reason, result: jobResult, pauseGroup, maxFailures };
     this.#settler.add({ kind, untouched, backoff, freesPlace, entry, done });
   }
 
@@ -442,6 +519,9 @@ class Consumer {
    */
   #settled(job, outcome) {
     this.#drop(job);
+    if (this.#pausing.delete(job)) {
+      this.releaseGroup(job.message.group);
+    }
     if (job.follower?.state !== "waiting") {
       return;
     }
@@ -486,6 +566,9 @@ class Consumer {
         this.#watchLease(job, now);
       }
     }
+    if (this.#sharedSlots?.hasFree === false && !this.#holdsBack) {
+      this.#releaseStarved(now);
+    }
     const blocked = this.#overdue.blocksEventLoop(now);
     if (blocked && !this.#blocked) {
       this.#executor.blocked();
@@ -507,7 +590,7 @@ class Consumer {
     if (progress === Progress.SUCCEEDED) {
       this.returned(receipt, { kind: SettleKind.ACK }); // A later handler may hold up the notice.
     } else if (progress === Progress.RUNNING && job.giveUpAt === Infinity) {
-      job.giveUpAt = now + this.#policy.giveUpAfter;
+      job.giveUpAt = now + timeLimit(this.#policy, job.message.tag);
       job.undecoded = undefined;
     } else if (now >= job.giveUpAt && job.cancellation !== "stopping") {
       const lost = job.cancellation === "lost" && !job.renewable;
@@ -522,7 +605,8 @@ class Consumer {
           this.#release(job.follower);
         }
       } else {
-        this.#settle(job, isExcused ? EXCUSED : { kind: SettleKind.FAIL, reason: this.#policy.overdueReason });
+        const reason = overdueReason(this.#policy, job.message.tag);
+        this.#settle(job, isExcused ? EXCUSED : { kind: SettleKind.FAIL, reason });
       }
     }
   }

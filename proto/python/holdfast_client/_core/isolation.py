@@ -39,7 +39,7 @@ class Holder(Protocol):
         """Extend the lease. If it is lost, drop the job before `then`."""
 
     def start_handler(self, job: Job) -> None:
-        """Start it, unless the worker is stopping."""
+        """Start it, unless the worker is stopping, or other workers have all the slots that it shares."""
 
     def admit_ordinary(self, job: Job) -> None:
         """Start it when a slot is free."""
@@ -125,12 +125,17 @@ class Isolation:
             elif self._turns.is_free and self._holder.is_ready(job, alone=not used_up):
                 self._turns.charged, self._step = job, Step.ANNOUNCING
                 self._holder.renew(job, records.Isolation.BEGIN, partial(self._announced, job))
-        elif self._step is Step.RUNNING and used_up and not _stays_alone(job):
+        elif self._step is Step.RUNNING and job.state is State.RUNNING and used_up and not _stays_alone(job):
             if _is_persistent(job):
                 return self._resume()
             self._step = Step.RETRACTING
             job.extra_lease = min(max(job.lease, ALLOWANCE), Limit.LEASE_MAX_MS / 1000 - job.lease)
             self._holder.renew(job, records.Isolation.END, partial(self._retracted, job))
+
+    def start_announced(self) -> None:
+        """A shared slot is free, for which the suspect may have waited."""
+        if self.suspect and self._step is Step.RUNNING:
+            self._holder.start_handler(self.suspect)
 
     def ended(self, job: Job) -> None:
         """A suspect is settled or lost."""

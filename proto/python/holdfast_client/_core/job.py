@@ -8,6 +8,7 @@ from typing import TypedDict
 
 from .._spec import Field, Limit
 from .._values import Duration, Fields, milliseconds, seconds
+from .slots import Slots
 
 
 AFTER_CANCEL = 5.0  # seconds within which a handler is expected to end when it is cancelled
@@ -41,6 +42,25 @@ class WorkOptions(TypedDict, total=False):
     """A message with less time left is released, not started. Default: a sixth of the lease. Needs `lease`."""
 
 
+@dataclass(frozen=True)
+class Limits:
+    """What a kind of job has declared. None leaves it to the queue and the worker."""
+
+    tries: int | None = None
+    time_limit: float | None = None
+
+
+NO_LIMITS = Limits()
+
+
+class KindsHandler:
+    """The base of a handler that knows only some tags. Its worker takes no others."""
+
+    limits: Mapping[str, Limits]
+    """By tag."""
+    slots: Slots | None = None
+
+
 class Policy:
     """Validated `WorkOptions`, in seconds."""
 
@@ -72,6 +92,9 @@ class Policy:
         }
         if options.get("isolate_suspects", True):
             self.subscription[Field.ISOLATE] = True
+        self.slots: Slots | None = None
+        """Set if the worker shares its slots with those of other queues."""
+        self._limits: Mapping[str, Limits] = {}
         self.interval_share, self.min_life_share = 1 / 3, 1 / 6
         if "lease" in options:
             lease = seconds(options["lease"], "lease")
@@ -83,6 +106,18 @@ class Policy:
             self.subscription[Field.LEASE] = milliseconds(lease)
         elif "interval" in options or "min_life" in options:
             raise ValueError("interval and min_life need lease")
+
+    def follow(self, handler: object) -> None:
+        """Take over what a handler of kinds has declared."""
+        if isinstance(handler, KindsHandler):
+            self._limits, self.slots = handler.limits, handler.slots
+            self.subscription[Field.FILTER] = "||".join(handler.limits)
+
+    def tries(self, fields: Fields) -> int | None:
+        return self._limits.get(fields.get(Field.TAG, ""), NO_LIMITS).tries
+
+    def time_limit(self, fields: Fields) -> float:
+        return self._limits.get(fields.get(Field.TAG, ""), NO_LIMITS).time_limit or self.give_up_after
 
 
 class State(enum.Enum):
@@ -110,6 +145,7 @@ class Job:
     fields: Fields
     lease: float
     expires_at: float
+    arrived_at: float = 0.0
     suspicion: int = 0
     state: State = State.WAITING
     give_up_at: float = math.inf
@@ -123,6 +159,8 @@ class Job:
     """The next message of its run."""
     follows: bool = False
     """It waits behind another message of its run."""
+    is_stopping: bool = False
+    """Its worker has begun to stop, so the next checkpoint ends its handler."""
     cancellation: Cancellation | None = None
     saw_cancellation: bool = False
     """The handler was interrupted, or has found itself cancelled, so it may return with its work half done."""

@@ -24,6 +24,7 @@ from .host import Timer
 from .isolation import Isolation
 from .job import AFTER_CANCEL, EXCUSED_DELAY, Cancellation, Job, Policy, State
 from .settler import Flags, Settler
+from .slots import patience
 from .subscription import Subscription
 
 log = logging.getLogger("holdfast")
@@ -86,6 +87,9 @@ class Worker:
         self._jobs: dict[bytes, Job] = {}  # by receipt
         self._startable: deque[Job] = deque()
         self._running = self._followers = 0
+        self._slots = policy.slots
+        self._starved_since = math.inf  # since when jobs have waited for a shared slot, and none has got one
+        self._pausing: dict[Job, str] = {}  # the groups that these jobs pause, until the cluster has confirmed that
         self._isolation = Isolation(self._host, engine.isolation_turns, self)
         self._overdue: dict[Job, Timer] = {}  # handlers past their time limit that are not abandoned yet
         self._abandoned: set[Job] = set()
@@ -98,6 +102,8 @@ class Worker:
     def start(self, on_missing: Callable[[], None] | None = None) -> None:
         """`on_missing` runs whenever the worker finds that its queue has been deleted."""
         self._subscription.on_missing = on_missing
+        if self._slots:
+            self._slots.join(self)
         self._subscription.refill()
 
     def stop(self, at_once: bool = False) -> None:
@@ -105,6 +111,8 @@ class Worker:
         if not self._stopping:
             self._stopping = True
             self._stop_timer = self._host.after(self._policy.grace, self._cancel_all)
+            for job in self._jobs.values():
+                job.is_stopping = True
             self._withdraw()
             self._subscription.stop(self._subscription_ended)
         if at_once and not self._cancelled and not self._ended:
@@ -117,18 +125,27 @@ class Worker:
             return False
         if self._isolation.suspect not in (None, job):
             return False
-        job.give_up_at = now + self._policy.give_up_after
+        if self._pausing and job.fields.get(Field.GROUP) in self._pausing.copy().values():
+            return False
+        job.give_up_at = now + self._policy.time_limit(job.fields)
         return True
+
+    def will_return(self, job: Job, verdict: Verdict | None) -> None:
+        """An executor that queues jobs calls this on the handler's thread, before that begins another."""
+        if verdict and Field.PAUSE_GROUP in verdict[1] and Field.GROUP in job.fields and job.state is State.RUNNING:
+            self._pausing[job] = job.fields[Field.GROUP]
 
     def returned(self, job: Job, verdict: Verdict | None) -> None:
         """Without a verdict, the handler was not started."""
         if job.state is not State.RUNNING:
             # It exceeded its time limit, or a stop has released its message.
             self._abandoned.discard(job)
+            self._pausing.pop(job, None)
             if timer := self._overdue.pop(job, None):
                 timer.cancel()
             return self.advance()
         self._running -= 1
+        self.will_return(job, verdict)
         if job.result is not None:
             self._settled(job, Reply(job.result))
             return self.advance()
@@ -152,19 +169,23 @@ class Worker:
         policy, held = self._policy, len(self._jobs) - freed
         capacity = policy.concurrency if self._subscription.rate_limited else policy.capacity
         room = min(capacity - held + self._followers, MOST_HELD * capacity - held)
+        if self._slots:
+            room = min(room, self._slots.room(self, capacity) + freed)
         if self._isolation.one_at_a_time:
             return 0 if self._isolation.suspect else min(room, 1)
         return room
 
     def deliver(self, messages: list[Fields], reply: Reply) -> None:
-        previous = None
+        previous, now = None, self._host.now()
         for fields in messages:
             if fields[Field.RECEIPT] in self._jobs:
                 previous = self._jobs[fields[Field.RECEIPT]]
                 continue
             ends = fields[Field.NEXT_VISIBLE_AT]
             lease_ms = ends - fields.get(Field.LEASED_SINCE, reply.cluster_ms)
-            job = self._jobs[fields[Field.RECEIPT]] = Job(fields, lease_ms / 1000, reply.host_time(ends))
+            job = self._jobs[fields[Field.RECEIPT]] = Job(fields, lease_ms / 1000, reply.host_time(ends), now)
+            if (tries := self._policy.tries(fields)) and fields.get(Field.FAILURES, 0) + 1 >= tries:
+                fields[Field.LAST_TRY] = True
             if not self._policy.interruptible and fields.get(Field.DELIVERIES, 0) > 1 and (held := self._resume(job)):
                 previous = held
                 continue
@@ -229,6 +250,23 @@ class Worker:
             self._subscription.close_offer(offered, outcome)
         self.advance()
 
+    # The shared slots use these three.
+
+    @property
+    def running(self) -> int:
+        return self._running
+
+    @property
+    def places(self) -> int:
+        return len(self._jobs) - self._followers
+
+    def start_next(self) -> bool:
+        before = self._running
+        self._isolation.start_announced()
+        while self._startable and self._running == before < self._executor.slots and not self._isolation.suspect:
+            self.start_handler(self._startable.popleft())
+        return self._running > before
+
     # The isolation calls these six.
 
     def make_way(self) -> None:
@@ -262,8 +300,8 @@ class Worker:
         self._settler.settle(SettleKind.EXTEND, entry, answered, ((Field.ISOLATION, isolation),) if isolation else ())
 
     def start_handler(self, job: Job) -> None:
-        if job.state is State.WAITING and not self._stopping:
-            job.state = State.RUNNING
+        if job.state is State.WAITING and not self._stopping and (not self._slots or self._slots.has_free):
+            job.state, self._starved_since = State.RUNNING, math.inf
             self._running += 1
             self._executor.run(job)
 
@@ -304,8 +342,30 @@ class Worker:
             self._startable.append(job)
 
     def _start_handlers(self) -> None:
+        if self._slots:
+            return self._slots.fill()
         while self._startable and self._running < self._executor.slots and not self._isolation.suspect:
             self.start_handler(self._startable.popleft())
+
+    def _release_starved(self) -> None:
+        """The handlers of other queues have the slots, perhaps for hours."""
+        now = self._host.now()
+        if self._startable:
+            self._starved_since = min(self._starved_since, now)
+        since = now - patience(now - self._starved_since)
+        while self._startable and max(self._startable[0].arrived_at, self._starved_since) <= since:
+            if (job := self._startable.popleft()).state is State.WAITING:
+                self._release(job)
+
+    def _release_group(self, group: str) -> None:
+        """Its pause has begun, so nothing more of it arrives."""
+        for job in reversed(self._executor.withdraw()):
+            job.state = State.WAITING
+            self._running -= 1
+            self._startable.appendleft(job)
+        for job in self._in_state(State.WAITING):
+            if job.fields.get(Field.GROUP) == group and not job.follows:
+                self._release(job)
 
     def _withdraw(self) -> None:
         for job in self._executor.withdraw():
@@ -337,6 +397,8 @@ class Worker:
 
         job.state, kind = State.SETTLING, verdict[0]
         entry = {Field.RECEIPT: job.fields[Field.RECEIPT], **verdict[1]}
+        if kind == SettleKind.FAIL and (tries := self._policy.tries(job.fields)):
+            entry[Field.MAX_FAILURES] = tries
         flags: Flags = ((Field.UNTOUCHED, True),) if untouched else ()
         if kind == SettleKind.ACK and not self._policy.interruptible:
             flags = ((Field.ANY_DELIVERY, True),)
@@ -354,6 +416,9 @@ class Worker:
 
     def _settled(self, job: Job, outcome: Outcome | None) -> None:
         self._drop(job)
+        if self._pausing and job in self._pausing:
+            self._release_group(self._pausing[job])
+            del self._pausing[job]
         if job.follower is None or job.follower.state is not State.WAITING:
             return
         if isinstance(outcome, Reply):
@@ -387,6 +452,8 @@ class Worker:
     def _watch_leases(self) -> None:
         self._lease_timer = self._host.after(LEASE_TICK, self._watch_leases) if self._jobs else None
         self._check_leases()
+        if self._slots and not self._slots.has_free:
+            self._release_starved()
         self.advance()
 
     def _check_leases(self) -> None:
@@ -463,7 +530,7 @@ class Worker:
     # The time limit.
 
     def _give_up(self, job: Job) -> None:
-        reason = f"the handler exceeded give_up_after ({self._policy.give_up_after:g}s)"
+        reason = f"the handler exceeded give_up_after ({self._policy.time_limit(job.fields):g}s)"
         is_excused = self._host.now() < job.waits_until or self._finder.leader is None
         if is_excused:
             log.warning("%s will run again: %s while it waited for the cluster", self._name(job), reason)

@@ -16,6 +16,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * A client of a Holdfast cluster. It finds the leader, follows it through failovers, and retries sends so that each is
@@ -66,7 +67,8 @@ public final class Holdfast implements AutoCloseable {
      * the exception's {@code detail().item()} is its index.
      */
     public List<Wire.TxResult> tx(TxStep... steps) {
-        return producer.transact(List.of(steps));
+        List<String> queues = Stream.of(steps).map(step -> step.queueOfKind).filter(Objects::nonNull).toList();
+        return KindQueues.with(this, queues, () -> producer.transact(List.of(steps)));
     }
 
     /**

@@ -3,7 +3,7 @@ package example.holdfast;
 import example.holdfast.wire.Wire;
 import java.util.Arrays;
 
-/** A message that a worker holds. The monitor of its {@link Jobs} guards it. Times are those of {@link Time}. */
+/** A message that a worker holds. The monitor of its {@link HeldJobs} guards it. Times are those of {@link Time}. */
 final class Job {
     final Message message;
     /** The next message of the run, which may start once this one is gone. */
@@ -13,6 +13,7 @@ final class Job {
     /** That of its handler, once it has started. */
     Allowance allowance;
 
+    long arrivedAt;
     long lease;
     /** Added to each renewal of a suspect that has outlasted its isolation. After a crash, the others return first. */
     volatile long extraLease;

@@ -17,13 +17,13 @@ final class Leases {
 
     private final Holdfast client;
     private final WorkerBuilder.Options options;
-    private final Jobs worker; // its monitor guards the jobs and nextCheck
+    private final HeldJobs worker; // its monitor guards the jobs and nextCheck
     private final Set<Job> jobs;
     private final Semaphore wake = new Semaphore(0);
     private long nextCheck;
     private volatile boolean ended;
 
-    Leases(Holdfast client, WorkerBuilder.Options options, Jobs worker, Set<Job> jobs) {
+    Leases(Holdfast client, WorkerBuilder.Options options, HeldJobs worker, Set<Job> jobs) {
         this.client = client;
         this.options = options;
         this.worker = worker;

@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 
 /** One delivery of a message. A worker settles it; after {@link Holdfast.Queue#receive} the caller has to. */
@@ -22,6 +23,8 @@ public final class Message {
     final AtomicReference<String> unsentProgress = new AtomicReference<>();
     /** Wakes the worker that renews the lease. It is null after a receive. */
     Semaphore renewer;
+    /** Whether its worker has begun to stop. */
+    BooleanSupplier isStopping = () -> false;
 
     private final Holdfast client;
     private final Wire.Message record;
@@ -77,7 +80,7 @@ public final class Message {
         return record.failures();
     }
 
-    /** Whether this is the last attempt, because one more failure reaches the queue's max_failures. */
+    /** Whether this is the last attempt, by the queue's max_failures or the tries of its kind. */
     public boolean isLastTry() {
         return record.lastTry();
     }
@@ -139,6 +142,24 @@ public final class Message {
         String cut = text.substring(0, Math.min(text.length(), Wire.LIMIT_PROGRESS));
         if (!cut.isEmpty() && unsentProgress.getAndSet(cut) == null && renewer != null) {
             renewer.release();
+        }
+    }
+
+    /** The value that an earlier attempt of this job has saved last, or else {@code initial}. */
+    public <T> T loadCheckpoint(Class<T> type, T initial) {
+        return record.checkpoint().length == 0 ? initial : Json.decode(record.checkpoint(), type);
+    }
+
+    /**
+     * Stores a value of up to 4 KiB as JSON, which the next attempt gets, and renews the lease. If the worker is
+     * stopping, it then throws {@link Later}, so that the job goes on in another worker.
+     */
+    public void saveCheckpoint(Object value) {
+        requireServer();
+        long lease = Math.max(Duration.between(record.leasedSince(), record.nextVisibleAt()).toMillis(), 1);
+        settle(Outcome.checkpoint(Duration.ofMillis(lease), Json.encode(value).getBytes(StandardCharsets.UTF_8)));
+        if (isStopping.getAsBoolean()) {
+            throw new Later(Duration.ZERO);
         }
     }
 

@@ -11,9 +11,10 @@ import java.util.stream.Stream;
 
 /**
  * How to settle a message. The delay and the reason may be null. With {@code backoff}, the node cuts the delay to the
- * queue's max_delay.
+ * queue's max_delay. Only an extension can have a checkpoint, and only a release can pause its group.
  */
-record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched, boolean backoff) {
+record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched, boolean backoff,
+        boolean pausesGroup, byte[] checkpoint) {
     static final Outcome ACK = new Outcome(Wire.SettleKind.ACK, null, null, false);
     static final Outcome NOT_STARTED = new Outcome(Wire.SettleKind.RELEASE, null, null, true);
     /** For a suspect that cannot run beside another. */
@@ -29,6 +30,10 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
 
     Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched) {
         this(kind, delay, reason, untouched, false);
+    }
+
+    Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched, boolean backoff) {
+        this(kind, delay, reason, untouched, backoff, false, null);
     }
 
     /** Bounds a reason. The node shortens it further, and marks the cut. */
@@ -63,6 +68,14 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
 
     static Outcome release(Duration delay) {
         return new Outcome(Wire.SettleKind.RELEASE, delay, null, false);
+    }
+
+    static Outcome pause(Duration delay) {
+        return new Outcome(Wire.SettleKind.RELEASE, Objects.requireNonNull(delay), null, false, false, true, null);
+    }
+
+    static Outcome checkpoint(Duration lease, byte[] value) {
+        return new Outcome(Wire.SettleKind.EXTEND, lease, null, false, false, false, value);
     }
 
     /** A release that the worker itself has chosen. */

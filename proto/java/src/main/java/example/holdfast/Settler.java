@@ -51,14 +51,18 @@ final class Settler {
     }
 
     static Wire.SettleEntry entry(Message message, Outcome outcome) {
-        return new Wire.SettleEntry().receipt(message.details().receipt()).delay(outcome.delay())
+        var entry = new Wire.SettleEntry().checkpoint(outcome.checkpoint());
+        if (outcome.pausesGroup()) {
+            entry.pauseGroup(true);
+        }
+        return entry.receipt(message.details().receipt()).delay(outcome.delay())
                 .reason(outcome.reason())
                 .result(outcome.kind() == Wire.SettleKind.ACK ? message.result : null)
                 .progress(outcome.kind() == Wire.SettleKind.EXTEND ? message.unsentProgress.get() : null);
     }
 
     static long bytes(Wire.SettleEntry entry) {
-        return entry.reason().length() + entry.result().length;
+        return entry.reason().length() + entry.result().length + entry.checkpoint().length;
     }
 
     /**

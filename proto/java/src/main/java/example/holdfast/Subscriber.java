@@ -15,13 +15,13 @@ import java.util.Arrays;
 final class Subscriber {
     private final Caller caller;
     private final WorkerBuilder.Options options;
-    private final Jobs jobs;
+    private final HeldJobs jobs;
     /** Identifies the first delivery that has not arrived. Its second half counts the deliveries. */
     private final ByteBuffer attempt = ByteBuffer.wrap(Session.randomId());
     /** The leader has not confirmed the end of the last subscription, so a delivery may be lost. */
     private volatile boolean unconfirmed;
 
-    Subscriber(Caller caller, WorkerBuilder.Options options, Jobs jobs) {
+    Subscriber(Caller caller, WorkerBuilder.Options options, HeldJobs jobs) {
         this.caller = caller;
         this.options = options;
         this.jobs = jobs;
@@ -147,7 +147,7 @@ final class Subscriber {
         private Wire.SubscribeRequest request() {
             return new Wire.SubscribeRequest().queue(options.queue()).reportCancels(true)
                     .filter(options.filter()).attempt(attempt.array()).isolate(options.isolateSuspects())
-                    .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(Jobs.USUAL_RUN, 1 + options.ahead())))
+                    .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(HeldJobs.USUAL_RUN, 1 + options.ahead())))
                     .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
         }
 

@@ -20,13 +20,13 @@ final class Suspects {
     boolean oneAtATime;
 
     private final Holdfast client;
-    private final Jobs jobs;
+    private final HeldJobs jobs;
     private final Set<Job> held;
     private final int concurrency;
     private long spent;
     private long lastSeen;
 
-    Suspects(Holdfast client, Jobs jobs, Set<Job> held, int concurrency) {
+    Suspects(Holdfast client, HeldJobs jobs, Set<Job> held, int concurrency) {
         this.client = client;
         this.jobs = jobs;
         this.held = held;

@@ -4,6 +4,7 @@ import example.holdfast.wire.Wire;
 import java.time.Instant;
 import java.util.UUID;
 import java.util.concurrent.Executor;
+import java.util.function.Function;
 
 /** What {@code example.holdfast.testing} needs from this package. It is public only for that use. */
 public final class TestAccess {
@@ -19,6 +20,16 @@ public final class TestAccess {
             }
         });
         return builder.start();
+    }
+
+    /** Creates the missing queues of the kinds that have a handler. */
+    public static void createQueues(Holdfast client, Jobs jobs) {
+        KindQueues.create(client, jobs.queues());
+    }
+
+    /** The worker of the kinds of one queue, which {@code build} makes from their handler. */
+    public static WorkerBuilder worker(Jobs jobs, String queue, Function<Handler, WorkerBuilder> build) {
+        return jobs.testWorker(queue, build);
     }
 
     /** The first delivery of a message that no server has. */

@@ -10,7 +10,7 @@ import java.util.concurrent.CountDownLatch;
 public final class Worker implements AutoCloseable {
     private final Holdfast client;
     private final WorkerBuilder.Options options;
-    private final Jobs jobs;
+    private final HeldJobs jobs;
     private final Runnable onEnd;
     private final CountDownLatch ended = new CountDownLatch(1);
     private final Thread shutdownHook = new Thread(this::close, "holdfast-shutdown");
@@ -20,7 +20,7 @@ public final class Worker implements AutoCloseable {
         this.onEnd = onEnd;
         this.client = client;
         this.options = options;
-        jobs = new Jobs(client, options);
+        jobs = new HeldJobs(client, options);
     }
 
     static Worker start(Holdfast client, WorkerBuilder.Options options, Runnable onEnd) {

@@ -2,6 +2,7 @@ package example.holdfast;
 
 import example.holdfast.wire.Wire;
 import java.time.Duration;
+import java.util.Map;
 import java.util.concurrent.Executor;
 
 /** Configures and starts a {@link Worker}. */
@@ -9,15 +10,32 @@ public final class WorkerBuilder {
     /** Times are in milliseconds. The lease and its renewal are 0 for the defaults. */
     record Options(String queue, Handler handler, int concurrency, int ahead, String filter, long grace,
             long giveUpAfter, long lease, long interval, long minLife, boolean isolateSuspects,
-            boolean stopOnShutdown, Executor executor) {}
+            boolean stopOnShutdown, Executor executor, Map<String, Limits> limits, SharedSlots slots) {
+        long tries(Message message) {
+            return limits.getOrDefault(message.tag(), Limits.NONE).tries();
+        }
+
+        long timeLimit(Message message) {
+            long own = limits.getOrDefault(message.tag(), Limits.NONE).timeLimit();
+            return own != 0 ? own : giveUpAfter;
+        }
+    }
+
+    /** What a kind has declared. A 0 leaves the limit to the queue and the worker. */
+    record Limits(int tries, long timeLimit) {
+        static final Limits NONE = new Limits(0, 0);
+    }
 
     /** If it is set, it runs the handlers instead of the worker's own threads. */
     Executor executor;
+    /** If it is set, the worker shares its slots with those of other queues. */
+    SharedSlots slots;
+    int concurrency = 1;
 
     private final Holdfast client;
     private final String queue;
     private final Handler handler;
-    private int concurrency = 1;
+    private Map<String, Limits> limits = Map.of();
     private int ahead;
     private String filter;
     private long grace = 20_000;
@@ -55,6 +73,13 @@ public final class WorkerBuilder {
     public WorkerBuilder filter(String tags) {
         filter = tags;
         return this;
+    }
+
+    /** Takes only the kinds with these names. */
+    WorkerBuilder kinds(Map<String, Limits> declared) {
+        Errors.require(filter == null, "the worker filters by its kinds; use workOn to choose among them");
+        limits = declared;
+        return filter(String.join("||", declared.keySet()));
     }
 
     /** How long a stopping worker waits before it cancels its handlers. The default is 20 seconds. */
@@ -114,7 +139,7 @@ public final class WorkerBuilder {
                 "concurrency plus ahead must be at most " + Wire.LIMIT_CREDIT);
         Errors.require(interval == 0 || interval + minLife < lease, "renewal needs a lease above the sum of its times");
         return Worker.start(client, new Options(queue, handler, concurrency, ahead, filter, grace, giveUpAfter, lease,
-                interval, minLife, isolateSuspects, withShutdownHook, executor), onEnd);
+                interval, minLife, isolateSuspects, withShutdownHook, executor, limits, slots), onEnd);
     }
 
     /**

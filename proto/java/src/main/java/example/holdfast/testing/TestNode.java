@@ -5,9 +5,11 @@ import example.holdfast.CancelCause;
 import example.holdfast.Handler;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
+import example.holdfast.Jobs;
 import example.holdfast.TestAccess;
 import example.holdfast.Verdict;
 import example.holdfast.Worker;
+import example.holdfast.WorkerBuilder;
 import example.holdfast.wire.Wire;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -15,6 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -24,12 +27,18 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /** An empty single-node cluster for a test. It needs no test framework. */
 public final class TestNode implements AutoCloseable {
     /** Only ends a test that hangs. */
     private static final Duration PATIENCE = Duration.ofMinutes(1);
+
+    /** Has a handler, and makes its worker with {@code build}. */
+    private interface Source {
+        WorkerBuilder worker(Function<Handler, WorkerBuilder> build);
+    }
 
     private static TestNode shared;
 
@@ -121,7 +130,7 @@ public final class TestNode implements AutoCloseable {
      * once the handler has returned.
      */
     public void drain(String queue, Handler handler) throws InterruptedException {
-        drain(queue, handler, () -> false);
+        drain(queue, build -> build.apply(handler), false);
     }
 
     /**
@@ -129,17 +138,37 @@ public final class TestNode implements AutoCloseable {
      * its job was cancelled.
      */
     public void drainStrict(String queue, Handler handler) throws InterruptedException {
+        drain(queue, build -> build.apply(handler), true);
+    }
+
+    /** Like {@link #drainStrict}, for all kinds that have a handler, until their queues are idle. A batch has one job. */
+    public void drainJobs(Jobs jobs) throws InterruptedException {
+        drainJobs(jobs, true);
+    }
+
+    /** Like {@link #drainJobs(Jobs)}, but ignores the exceptions of the handlers. */
+    public void drainFailingJobs(Jobs jobs) throws InterruptedException {
+        drainJobs(jobs, false);
+    }
+
+    private void drainJobs(Jobs jobs, boolean strict) throws InterruptedException {
+        TestAccess.createQueues(client, jobs);
+        drainAll(jobs.queues(), queue -> build -> TestAccess.worker(jobs, queue, build), strict);
+    }
+
+    private void drain(String queue, Source source, boolean strict) throws InterruptedException {
         AtomicReference<Throwable> failure = new AtomicReference<>();
-        drain(queue, message -> {
+        WorkerBuilder builder = source.worker(handler -> client.queue(queue).worker(message -> {
             try {
                 handler.handle(message);
             } catch (Throwable e) {
-                if (Verdict.find(e) == null && message.cancelCause() != CancelCause.CANCELLED) {
+                if (strict && Verdict.find(e) == null && message.cancelCause() != CancelCause.CANCELLED) {
                     failure.compareAndSet(null, e);
                 }
                 throw e;
             }
-        }, () -> failure.get() != null);
+        }));
+        runUntilIdle(queue, builder, () -> failure.get() != null);
         if (failure.get() != null) {
             throw new AssertionError("the handler of " + queue + " failed: " + failure.get(), failure.get());
         }
@@ -160,21 +189,22 @@ public final class TestNode implements AutoCloseable {
 
     private Wire.BundleInfo drainBundle(Bundle bundle, Map<String, Handler> handlers, boolean strict)
             throws InterruptedException {
+        drainAll(handlers.keySet(), queue -> build -> build.apply(handlers.get(queue)), strict);
+        return client.queue(bundle.queue()).bundle(bundle.name()).status();
+    }
+
+    private void drainAll(Collection<String> queues, Function<String, Source> sources, boolean strict)
+            throws InterruptedException {
         long started = System.nanoTime();
         List<String> busy;
-        while (!(busy = handlers.keySet().stream().filter(this::isBusy).toList()).isEmpty()) {
+        while (!(busy = queues.stream().filter(this::isBusy).toList()).isEmpty()) {
             if (System.nanoTime() - started > PATIENCE.toNanos()) {
-                throw new AssertionError("the " + bundle + " did not drain");
+                throw new AssertionError("the queues " + busy + " did not drain");
             }
             for (String queue : busy) {
-                if (strict) {
-                    drainStrict(queue, handlers.get(queue));
-                } else {
-                    drain(queue, handlers.get(queue));
-                }
+                drain(queue, sources.apply(queue), strict);
             }
         }
-        return client.queue(bundle.queue()).bundle(bundle.name()).status();
     }
 
     private boolean isBusy(String queue) {
@@ -182,9 +212,9 @@ public final class TestNode implements AutoCloseable {
         return stats.ready() + stats.leased() > 0;
     }
 
-    private void drain(String queue, Handler handler, BooleanSupplier abort) throws InterruptedException {
+    private void runUntilIdle(String queue, WorkerBuilder builder, BooleanSupplier abort) throws InterruptedException {
         BlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
-        Worker worker = TestAccess.startOn(client.queue(queue).worker(handler), tasks::add);
+        Worker worker = TestAccess.startOn(builder, tasks::add);
         // This thread may be in a handler when the time is up, so another one looks at the queue then. The stop
         // interrupts a handler that hangs.
         var timer = new CompletableFuture<Void>().completeOnTimeout(null, PATIENCE.toSeconds(), TimeUnit.SECONDS);

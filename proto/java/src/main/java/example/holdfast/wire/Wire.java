@@ -21,6 +21,7 @@ public final class Wire {
     public static final int LIMIT_GRACE_MS = 5000;
     public static final int LIMIT_LIST = 1000;
     public static final int LIMIT_PROGRESS = 256;
+    public static final int LIMIT_TAG = 64;
     public static final int LIMIT_RESULT = 65536;
     public static final int LIMIT_LEASE_MAX_MS = 43200000;
 

@@ -1,0 +1,1 @@
+"""Jobs that are declared by kind. docs/kinds.md describes their stored form."""
