@@ -398,6 +398,13 @@ static int ask(struct dispatch *d, struct leader *leader, struct op_request *req
     if (node.failed == HF_OK) {
         apply_all(leader);
     }
+    /* A request that ends a user's access goes on in later turns of the event loop. */
+    for (int i = 0; node.failed == HF_OK && dispatch_turn(d)->waiting > 0; i++) {
+        CHECK(i < SETTLE_MAX);
+        turn_begin(dispatch_turn(d), false);
+        turn_serve(dispatch_turn(d));
+        apply_all(leader);
+    }
     if (node.failed != HF_OK) {
         end(END_STOPPED, "");
     }
