@@ -13,6 +13,7 @@ class Load(NamedTuple):
     slots: int = 0
     backlog_per_second: int = 0  # about as many jobs as it can handle, since filling the queue takes time
     control: bool = False  # the client and the nodes are those of --control
+    kinds: bool = False  # its jobs are declared as a kind, so it has no lives and no control
 
 
 class Task(NamedTuple):
@@ -25,11 +26,14 @@ LOADS = [  # in each table, the other rows are compared with the first
     Load("java", "java", warm_up=4),
     Load("river", "river", "postgres", 0.3, "Go", 64, 100, 20_000),
     Load("go", "go", "holdfast", 0.3, "Go", 64, 100, 60_000),
+    Load("go-kinds", "go-kinds", "holdfast", 0.3, "Go", 64, 100, 60_000, kinds=True),
     Load("bullmq", "bullmq", "redis", 1, "Node.js", 64, 100, 20_000),
     Load("bullmq-everysec", "bullmq", "redis-everysec", 1, "Node.js", 64, 100, 20_000),
     Load("node", "node", "holdfast", 1, "Node.js", 64, 100, 45_000),
+    Load("node-kinds", "node-kinds", "holdfast", 1, "Node.js", 64, 100, 45_000, kinds=True),
     Load("dramatiq", "dramatiq", "redis", 0.3, "Python", 8, 8, 10_000),
     Load("python", "python", "holdfast", 0.3, "Python", 8, 8, 35_000),
+    Load("python-kinds", "python-kinds", "holdfast", 0.3, "Python", 8, 8, 35_000, kinds=True),
     Load("asyncio", "asyncio", "holdfast", 0.3, "Python", 8, 8, 25_000),
 ]
 MEASUREMENTS = ["lives", "send", "sends", "jobs", "start", "senders"]
@@ -49,7 +53,7 @@ def comparison_tasks(load: Load) -> dict[str, Task]:
 
 def tasks_of(load: Load, measurement: str, senders: list[int]) -> list[Task]:
     if measurement == "lives":
-        return [LIVES] if load.server == "holdfast" else []
+        return [LIVES] if load.server == "holdfast" and not load.kinds else []
     if measurement == "senders":
         return [Task(mode, number) for number in senders for mode in KINDS_OF_SEND] if load.program == "go" else []
     return [comparison_tasks(load)[measurement]] if load.language else []
