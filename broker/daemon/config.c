@@ -417,6 +417,11 @@ bool config_identifies_clients(const struct config *c)
     return c->auth || strcmp(c->tls_client_auth, "require") == 0;
 }
 
+bool config_accepts_no_peer(const struct config *c)
+{
+    return config_identifies_clients(c) && c->secret[0] == '\0' && !c->allow_insecure;
+}
+
 /* `option` names the certificate that enables TLS on the address, and `path` is its value. */
 static int check_encrypted(const struct config *c, const char *address, const char *option,
                            const char *path, struct config_error *error)
@@ -602,7 +607,17 @@ int config_finish(struct config *c, struct config_error *error)
                     "list every initial node, including this one, as "
                     "ID@HOST:PORT,... or start a single node with --dev");
     }
-    return rc == HF_OK ? finish_peers(c, error) : rc;
+    if (rc == HF_OK) {
+        rc = finish_peers(c, error);
+    }
+    if (rc == HF_OK && c->peer_count > 1 && config_accepts_no_peer(c)) {
+        rc = refuse(error, "option secret-file",
+                    "not set, so any local account could join as a node without "
+                    "logging in",
+                    "stop all nodes and give them the same secret-file, or set "
+                    "allow-insecure = yes");
+    }
+    return rc;
 }
 
 /* ---- reload ---- */

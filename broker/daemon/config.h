@@ -204,6 +204,9 @@ struct certificate_paths config_certificates(const struct config *config);
 /* Must every client prove who it is, with a login or a certificate? */
 bool config_identifies_clients(const struct config *c);
 
+/* Whether clients must prove who they are, while nothing could tell a node from a stranger. */
+bool config_accepts_no_peer(const struct config *c);
+
 /* The table; *count entries. */
 const struct option_row *config_options(size_t *count);
 

@@ -27,6 +27,8 @@
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "proto/check.h"
+#include "proto/encoding.h"
+#include "proto/secret.h"
 #include "raftlog/machine/frozen/frozen.h"
 #include "broker/daemon/watchdog.h"
 #include "raftlog/machine/monitored.h"
@@ -1006,7 +1008,19 @@ static int server_open_log(struct server *s)
         .clock = clock_system(),
     };
     char why[1024] = "";
+    uint8_t random[SECRET_HASH_BYTES];
+    char unshared_secret[HEX_BYTES(sizeof random)];
 
+    /* A secret that nobody else knows makes the handshake reject every peer. */
+    if (config_accepts_no_peer(c)) {
+        if (!secret_random(random, sizeof random)) {
+            server_fail("starting", "the kernel provides no random bytes",
+                        "restart the node");
+            return HF_E_IO;
+        }
+        (void)encoding_to_hex(slice_of(random, sizeof random), unshared_secret);
+        config.secret = unshared_secret;
+    }
     for (uint32_t i = 0; i < c->peer_count; i++) {
         config.peers[i] =
             (struct raftlog_peer){c->peer_list[i].node, c->peer_list[i].address};

@@ -173,7 +173,8 @@ class Stalls(Scene):
 
     def test_the_token_of_a_producer_has_expired(self) -> None:
         os.environ["HOLDFAST_TOKEN"] = Path("secret").read_text()
-        self.restart(self.production.nodes, HOLDFASTD_AUTH="yes", HOLDFASTD_ROOT_TOKEN_FILE=os.path.abspath("secret"))
+        logins = {"HOLDFASTD_AUTH": "yes", "HOLDFASTD_ROOT_TOKEN_FILE": os.path.abspath("secret")}
+        self.restart(self.production.nodes, HOLDFASTD_SECRET="of-the-peers", **logins)
         self.may_fire("HoldfastNoLeader", *NODE_DOWN)
         self.await_health()
         holdfast("user create shop --no-password", "user grant shop mail send")

@@ -24,7 +24,7 @@ RELAY = bool(os.environ.get("HOLDFAST_RELAY"))
 class Cluster:
     def __init__(self, folder, size=3, flags=(), token=None, election_ms=1000, peer_host=HOST):
         self.folder, self.token = folder, token
-        self.flags = ["--election-ms", str(election_ms), *flags]
+        self.flags = ["--election-ms", str(election_ms), "--secret", "of-the-peers", *flags]
         self.network = proxy.Network()
         self.nodes = range(1, size + 1)
         self.direct = {node: (HOST, next(ports)) for node in self.nodes}

@@ -82,7 +82,7 @@ class Health(unittest.TestCase):
         self.assertIn(GIVES_WAY, late.log())
 
     def test_a_gateway_without_a_login_knows_whether_the_cluster_serves(self) -> None:
-        cluster = self.create("--auth", "yes", "--root-token-file", "root-token")
+        cluster = self.create("--auth", "yes", "--root-token-file", "root-token", "--secret", "of-the-peers")
         Path("root-token").write_text(ROOT_TOKEN)
         Path("root-token").chmod(0o600)
         cluster.open()

@@ -649,8 +649,9 @@ static void with_logins(void **state)
          .says = "DEGRADED: only 2 nodes vote"},
         {"the old disk was emptied", old_disk_is_emptied, .may_fail = 1},
     };
-    static const char *flags[] = {
-        "--auth", "yes", "--root-token-file", root_file, "--auto-rejoin", "no", NULL};
+    static const char *flags[] = {"--auth",   "yes",           "--root-token-file",
+                                  root_file,  "--auto-rejoin", "no",
+                                  "--secret", "peers",         NULL};
     const struct cluster_options o = {.flags = flags};
     struct cluster *c;
 

@@ -24,7 +24,8 @@ static void write_file(char *path, const char *text)
 
 static int group_setup(void **state)
 {
-    static const char *flags[] = {"--auth", "yes", "--root-token-file", root_file, NULL};
+    static const char *flags[] = {
+        "--auth", "yes", "--root-token-file", root_file, "--secret", "peers", NULL};
     const struct cluster_options options = {.flags = flags};
 
     write_file(root_file, root_token);

@@ -179,6 +179,17 @@ class Strangers(unittest.TestCase):
             if port in (NODE, GATEWAY):
                 self.assertGreater(received.count(b"authentication required"), 20, port)
 
+    def test_no_node_joins_without_a_secret(self) -> None:
+        line = "holdfastd --node-id 2 --data stranger --peers 1@127.0.0.1:7401,2@127.0.0.1:1401 --listen 127.0.0.1:1400"
+        line += " --peer-listen 127.0.0.1:1401 --http-listen off"
+        with running(line, "the cluster secrets differ"):
+            pass
+        result = subprocess.run(
+            [*line.split(), "--auth", "--check-config"], capture_output=True, text=True, check=False
+        )
+        self.assertEqual(result.returncode, 2)
+        self.assertIn("give them the same secret-file", result.stderr)
+
     def test_the_sweep_notices_an_open_port(self) -> None:
         line = "holdfast-gateway --token-file root --http-listen 127.0.0.1:1480 --grpc-listen 127.0.0.1:1081"
         with running(line + " --beanstalk-listen 127.0.0.1:1300", "ready http") as gateway:
@@ -217,7 +228,7 @@ class Strangers(unittest.TestCase):
         node = (
             "holdfastd --node-id 2 --data empty --peers 2@127.0.0.1:1401,3@127.0.0.1:1 --auth --listen 127.0.0.1:1400"
         )
-        node += " --peer-listen 127.0.0.1:1401 --http-listen 127.0.0.1:1402"
+        node += " --peer-listen 127.0.0.1:1401 --http-listen 127.0.0.1:1402 --secret of-the-peers"
         gateway = "holdfast-gateway --auth --cluster 127.0.0.1:1 --http-listen 127.0.0.1:1480 --grpc-listen off"
         with running(node, "") as process, running(gateway, "ready http"):
             until(lambda: 1402 in listening_ports(process.pid) and get(1402, "/metrics").status == 401, "the node")

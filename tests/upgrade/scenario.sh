@@ -38,7 +38,7 @@ HOLDFAST_CLUSTER=$(address 1 0),$(address 2 0),$(address 3 0)
 start()
 {
     "$daemon" --node-id "$1" --data "$2" --listen "$(address "$1" 0)" \
-        --peer-listen "$(address "$1" 1)" --http-listen off --bootstrap --election-ms 1000 \
+        --peer-listen "$(address "$1" 1)" --http-listen off --bootstrap --election-ms 1000 --secret peers \
         --peers "1@$(address 1 1),2@$(address 2 1),3@$(address 3 1)" \
         "${@:3}" >>"node$1.log" 2>&1 &
     node[$1]=$!

@@ -25,7 +25,7 @@ def use_cluster_with_logins(t, size, **options):
     file.write_text(root + "\n")
     file.chmod(0o600)
     t.use_own_cluster(size=size, flags=["--auth", "--root-token-file", file], token=root, **options)
-    t.cluster.flags += ["--secret-file", file, "--allow-insecure"] if "peer_host" in options else []
+    t.cluster.flags += ["--allow-insecure"] if "peer_host" in options else []
 
 
 def node_with_logins(t, size=1, **options):
