@@ -108,7 +108,8 @@ class Health(unittest.TestCase):
             return {gateway.request("GET", "/readyz").status for gateway in (cluster.gateway, other)}
 
         until(lambda: readiness() == {200}, "both are ready")
-        leader = until(lambda: [node for node in cluster.nodes if "\nholdfast_leader 1" in node.get("/metrics")[1]])[0]
+        with unittest.mock.patch.dict(os.environ, HOLDFAST_TOKEN=ROOT_TOKEN):
+            leader = until(cluster.leader, "a leader")
         followers = [node for node in cluster.nodes if node is not leader]
         cluster.kill(followers[:1])
         until(lambda: all(readiness() == {200} for _ in range(5)), "both are ready five times in a row")
