@@ -33,6 +33,9 @@ static bool send_request(struct definitions *d, const struct change *c, json_t *
                      op == OP_TOPIC_HISTORY || op == OP_TOPIC_SUBSCRIBE)) {
         json_object_set_new(fields, "force", json_true());
     }
+    if (!user_check_removal(d, &c->object, op, fields)) {
+        return false;
+    }
     for (;;) {
         json_t *reply = definitions_keep(d, remote_call(d, op, json_incref(fields)));
 

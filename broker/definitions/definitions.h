@@ -232,6 +232,10 @@ void object_needs(struct definitions *d, const struct object *o, uint32_t right,
  * borrows the fields. */
 void user_report_dependents(struct definitions *d, const struct object *o,
                             enum op_code op, json_t *fields);
+/* If a request would remove dependents that the file declares, add problems, and take that choice
+ * out of its fields. False: d->error says why they could not be listed. */
+bool user_check_removal(struct definitions *d, const struct object *o, enum op_code op,
+                        json_t *fields);
 
 /* ---- calls (remote.c); after a failure d->error says why ---- */
 

@@ -119,6 +119,58 @@ void user_report_dependents(struct definitions *d, const struct object *o,
     d->error = rejection;
 }
 
+static bool is_in_file(struct definitions *d, const struct op_dependent *one)
+{
+    const char *source =
+        arena_print(&d->arena, "%.*s", (int)one->source.len, one->source.data);
+    const char *id = arena_print(&d->arena, "%s %.*s", source, (int)one->target.len,
+                                 one->target.data);
+    json_t *queue = json_object_get(d->entries[KIND_QUEUE], source);
+    const char *dead_letter =
+        definitions_text(json_object_get(queue, "attributes"), "dead_letter");
+
+    switch (one->kind) {
+    case DEPENDENT_SUBSCRIPTION:
+        return json_object_get(d->entries[KIND_SUBSCRIPTION], id) != NULL;
+    case DEPENDENT_DEAD_LETTER:
+        return slice_equal(slice_text(dead_letter), one->target);
+    case DEPENDENT_PUSH_TARGET:
+        return json_object_get(d->entries[KIND_PUSH], source) != NULL;
+    default:
+        return false;
+    }
+}
+
+bool user_check_removal(struct definitions *d, const struct object *o, enum op_code op,
+                        json_t *fields)
+{
+    char text[DEPENDENT_TEXT_BYTES];
+    struct op_request change;
+    struct op_reply reply;
+
+    if (json_integer_value(json_object_get(fields, "on_dependents")) !=
+            ON_DEPENDENTS_REMOVE ||
+        !object_check(d, o, op, json_incref(fields), &change) ||
+        (op == OP_USER_SET && !change.user_set.disabled)) {
+        return true;
+    }
+    if (!list_dependents(d, &change, &reply)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < reply.grant_dependents.count; i++) {
+        const struct op_dependent *one = &reply.grant_dependents.dependents[i];
+
+        if (is_in_file(d, one)) {
+            object_problem(d, o, NULL,
+                           "take this out of the file, or its next run would set it up "
+                           "again: %s",
+                           dependent_describe(one, text));
+            json_object_del(fields, "on_dependents");
+        }
+    }
+    return true;
+}
+
 /* Add a request that may end a user's access; takes the fields. */
 static void add_with_choice(struct definitions *d, struct change *c, enum op_code op,
                             json_t *fields)

@@ -176,6 +176,30 @@ class Dependents(tenants.Tenant):
         self.assertEqual(self.apply([{"user": self.user, "disabled": False}]), 0)
         self.assertEqual(native("PING", self.token), "OK")
 
+    def test_a_file_removes_no_dependent_that_it_declares(self) -> None:
+        a, b = self.a, self.b
+        self.subscribe(b("news"), a("sub"))
+        root("QUEUE_CREATE", queue=b("in"))
+        self.done("queue", "set", a("sub"), "dead_letter=" + b("in"))
+        self.push(a("hook"))
+        grants = [{"scope": a("*"), "rights": ["manage", "send", "receive"]}, {"scope": b("*"), "rights": ["view"]}]
+        narrowed, disabled = {"user": self.user, "grants": grants}, {"user": self.user, "disabled": True}
+        before = self.rights()[b("*")]
+        for user, declared in (
+            (narrowed, {"topics": [{"name": b("news"), "subscriptions": [{"queue": a("sub")}]}]}),
+            (narrowed, {"queues": [{"name": a("sub"), "attributes": {"dead_letter": b("in")}}]}),
+            (disabled, {"push": [{"queue": a("hook"), "url": URL + "?token=hidden"}]}),
+        ):
+            (WORK / "users.json").write_text(json.dumps({"users": [user], **declared}))
+            result = holdfast("apply", str(WORK / "users.json"), REMOVE)
+            self.assertEqual(
+                (result.returncode, result.stderr.count("take this out of the file")), (1, 1), result.stderr
+            )
+            self.assertEqual((self.subscribers(b("news")), self.rights()[b("*")]), ([a("sub")], before))
+        self.assertEqual(native("PING", self.token), "AuthFailed")
+        self.assertEqual(self.apply([narrowed], REMOVE), 0)
+        self.assertEqual(self.subscribers(b("news")), [])
+
     @contextlib.contextmanager
     def repeating(self, operation: str, **fields: object) -> Iterator[None]:
         """The user always has such a request on its way to the log."""
