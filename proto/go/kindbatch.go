@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +29,8 @@ type BatchJob[A any] struct {
 	ID   ID
 	// The handler sets Err to end only this job as if it had returned that error.
 	Err error
+
+	ctx context.Context
 }
 
 // HandleBatch gives the kind a handler that takes many jobs at once. Its error is that of all jobs without their own.
@@ -65,7 +66,7 @@ type batcher[A any] struct {
 }
 
 func (g *batcher[A]) run(ctx context.Context, m *Message, args A) error {
-	job := &BatchJob[A]{Args: args, ID: m.ID}
+	job := &BatchJob[A]{Args: args, ID: m.ID, ctx: ctx}
 	b, isFirst := g.join(job)
 	if isFirst {
 		g.lead(ctx, m, b)
@@ -95,6 +96,7 @@ func (g *batcher[A]) lead(ctx context.Context, first *Message, b *jobBatch[A]) {
 	case <-b.full:
 	case <-timer.C:
 	case <-first.stopping:
+	case <-ctx.Done():
 	}
 	g.mu.Lock()
 	if g.open == b {
@@ -113,5 +115,16 @@ func (g *batcher[A]) lead(ctx context.Context, first *Message, b *jobBatch[A]) {
 		}
 		close(b.done)
 	}()
-	err = g.handler(ctx, slices.Clone(b.jobs))
+	// The call leaves out the cancelled jobs. The first job's cancellation would be the call's own.
+	var jobs []*BatchJob[A]
+	for _, job := range b.jobs {
+		if job.ctx.Err() != nil || ctx.Err() != nil {
+			job.Err = Later(0)
+		} else {
+			jobs = append(jobs, job)
+		}
+	}
+	if len(jobs) > 0 {
+		err = g.handler(ctx, jobs)
+	}
 }

@@ -81,6 +81,6 @@ func (w *worker) releaseStarved(now time.Time) {
 	}
 	since := now.Add(-min(max(now.Sub(w.starvedSince)/2, shortestSlotWait), longestSlotWait))
 	w.releaseWaiting(func(j *job) bool {
-		return j != w.suspect && j.arrivedAt.Before(since) && w.starvedSince.Before(since)
+		return j.arrivedAt.Before(since) && w.starvedSince.Before(since)
 	})
 }

@@ -32,7 +32,11 @@ func (w *worker) timeLimit(j *job) time.Duration {
 
 // giveUp frees the slot of a running handler. Its message fails, unless it waits for the cluster. w.mu is held.
 func (w *worker) giveUp(j *job) {
-	reason := fmt.Sprintf("the handler exceeded give_up_after (%v)", w.timeLimit(j))
+	limit := "give_up_after"
+	if w.limits[j.message.Tag].timeLimit != 0 {
+		limit = "the time limit of its kind"
+	}
+	reason := fmt.Sprintf("the handler exceeded %s (%v)", limit, w.timeLimit(j))
 	j.running = false
 	j.ctx.cancel(ErrGaveUp)
 	w.overdue++

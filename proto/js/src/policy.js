@@ -99,7 +99,8 @@ const isLastTry = (policy, { lastTry, failures, tag }) => lastTry || failures + 
  */
 function overdueReason(policy, tag) {
   const limit = timeLimit(policy, tag);
-  return `the handler exceeded give_up_after (${limit % 1000 === 0 ? `${limit / 1000}s` : `${limit}ms`})`;
+  const name = policy.kinds?.limits.get(tag ?? "")?.timeLimit ? "the time limit of its kind" : "give_up_after";
+  return `the handler exceeded ${name} (${limit % 1000 === 0 ? `${limit / 1000}s` : `${limit}ms`})`;
 }
 
 module.exports = { isLastTry, knownKinds, overdueReason, resolvePolicy, timeLimit, tries };

@@ -219,8 +219,9 @@ class Worker {
   async #cancel(receipt, reason) {
     const job = this.#running.get(receipt);
     if (reason === "gaveUp" || reason === "gaveUpWaiting") {
+      const option = this.#policy.kinds ? "the kind's timeLimit" : "giveUpAfter";
       const advice =
-        reason === "gaveUp" ? "raise giveUpAfter if it needs longer" : "it waited for the cluster, and will run again";
+        reason === "gaveUp" ? `raise ${option} if it needs longer` : "it waited for the cluster, and will run again";
       const error = abortError(
         `${overdueReason(this.#policy, job?.message.tag)} and was cancelled; ${advice}`,
         "gaveUp",

@@ -13,7 +13,7 @@ from uuid import UUID, uuid4
 
 import holdfast_client
 import pytest
-from conftest import BUILT, CLASS_PATH, HERE, TOOLS
+from conftest import BUILT, CLASS_PATH, HERE, JAVA, TOOLS
 
 CLIENT = HERE.parents[2] / "proto/python"
 TSC = ["node", TOOLS / "js-client/node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--types", "node"]
@@ -48,6 +48,7 @@ class Colour(enum.Enum):
 class Address(TypedDict):
     city: str
     floor: NotRequired[int]
+    door: "NotRequired[int]"  # as with `from __future__ import annotations`
 
 
 @dataclass
@@ -56,11 +57,19 @@ class Category:
     children: "list[Category]" = field(default_factory=list)
 
 
+@dataclass
+class Brand:
+    name: str
+    country: str
+
+
 OrderId = NewType("OrderId", int)
 VALUES = [
     (Colour, Colour.RED, "blue"),
     (Address, {"city": "Bonn"}, {"floor": 1}),
     (Category, Category("a", [Category("b")]), {"name": "a", "children": [{}]}),
+    (Category | Brand, Brand("a", "fr"), {}),
+    (datetime | date, date(2027, 1, 2), 5),
     (OrderId, 2**70, True),
     (float, 0.5, float("nan")),
     (datetime, datetime(2027, 1, 2, 3, tzinfo=UTC), "soon"),
@@ -93,6 +102,11 @@ def test_python_types_arrive_as_they_were_sent(holdfast):
     jobs.close()
 
 
+def test_a_decorator_without_parentheses_is_explained():
+    with pytest.raises(TypeError, match="with parentheses"):
+        holdfast_client.Jobs().kind(lambda: None)
+
+
 def test_a_result_that_cannot_be_stored_does_not_repeat_the_work(holdfast):
     jobs = holdfast_client.Jobs()
     sent = jobs.kind(name="odd")(lambda: object()).send()
@@ -106,9 +120,13 @@ PYDANTIC = """
 import holdfast_client as holdfast, pydantic, datetime
 from holdfast_client.testing import Server
 
-class Invoice(pydantic.BaseModel, strict=True):
+class Invoice(pydantic.BaseModel, strict=True, extra="forbid"):
     due: datetime.date
     total: int = pydantic.Field(gt=0, alias="Total")
+
+    @pydantic.computed_field
+    def tax(self) -> int:
+        return self.total // 5
 
 jobs = holdfast.Jobs()
 
@@ -128,3 +146,27 @@ with Server() as server:
 def test_pydantic_models(run):
     [line] = run(TOOLS / "fastapi/bin/python", "-c", PYDANTIC).ends()
     assert line.startswith("True the body of remind is invalid: the field invoice.Total is invalid")
+
+
+JAVA_TIMES = """
+import java.time.*;
+
+class Times {
+    record Visit(OffsetDateTime at, LocalDateTime local, LocalTime time) {}
+
+    public static void main(String[] arguments) {
+        var at = OffsetDateTime.parse("2027-01-02T03:00:00+01:00");
+        try (var jobs = new example.holdfast.Jobs()) {
+            var visit = new Visit(at, at.toLocalDateTime(), at.toLocalTime());
+            System.out.println(jobs.kind("visit", Visit.class).outboxRow(visit).body());
+        }
+    }
+}
+"""
+
+
+def test_java_writes_the_seconds_of_a_full_minute(holdfast, run, tmp_path):
+    """Go cannot read a time without them."""
+    (tmp_path / "Times.java").write_text(JAVA_TIMES)
+    [line] = run(*JAVA, "-cp", CLASS_PATH, "Times.java").ends()
+    assert line == '{"at":"2027-01-02T03:00:00+01:00","local":"2027-01-02T03:00:00","time":"03:00:00"}'

@@ -1,10 +1,11 @@
 """What the worker of each language does with jobs in their stored form."""
 
 import json
+import signal
 from datetime import timedelta
 
 import pytest
-from conftest import QUEUES, end_of, put
+from conftest import COMMANDS, QUEUES, end_of, put
 from holdfast_client import JobState, Outgoing
 
 from support import until
@@ -55,10 +56,10 @@ def test_bodies_and_limits(holdfast, client, start):
         assert json.loads(end_of(client, "default", job).result)["count"] == 2
     assert end_of(client, "reports", empty).state == JobState.DONE
     status = end_of(client, "bad", hanging)
-    assert status.state == JobState.DEAD and "exceeded" in status.last_error
+    assert status.state == JobState.DEAD and "exceeded the time limit of its kind" in status.last_error
 
-    for _ in range(2):
-        until(lambda: client.queue("bad").status(id=failing).state == JobState.RETRYING)
+    for failures in 1, 2:
+        until(lambda count=failures: client.queue("bad").status(id=failing).failures == count)
         holdfast.fire_all("bad")
     status = end_of(client, "bad", failing)
     assert (status.state, status.failures) == (JobState.DEAD, 3) and "the mail server is down" in status.last_error
@@ -113,6 +114,29 @@ def test_all_queues_share_the_slots(client, start, tmp_path):
     first_half = [name[0] for name in worker.lines("begin ")[:18]]
     assert min(first_half.count(queue) for queue in "abc") >= 3, first_half
     assert [client.queue(queue).stats().failed for queue in "abc"] == [0, 0, 0]
+
+
+def test_a_suspect_without_a_slot_goes_to_another_worker(holdfast, client, start, tmp_path):
+    queue, job = client.queue("b"), put(client, "b", "hold_b", {"name": "suspect"})
+
+    def expire(message, failures):
+        message.extend(0.001)
+        until(lambda: queue.status(id=job).failures == failures)
+        holdfast.fire_all("b")
+        until(lambda: counts(client, "b") == (0, 1))
+
+    [crashing] = queue.receive()
+    put(client, "a", "hold_a", {"name": "long"})
+    worker = start("work", 1, 0)
+    worker.await_lines("begin long")
+    expire(crashing, 1)
+    [released] = queue.receive(wait=60)
+    assert (released.deliveries, released.failures) == (2, 1)
+
+    expire(released, 2)
+    for name in "suspect", "long":
+        (tmp_path / name).touch()
+    assert worker.await_lines("end ", 2) == ["long", "suspect"]
 
 
 def test_one_slot_serves_each_queue_in_turn(client, start, tmp_path):
@@ -172,3 +196,32 @@ def test_batches(client, start):
     job = put(client, "search", "index", {"n": 7})
     worker = start("work", 1, 0, BATCH_WAIT="0.1")
     assert end_of(client, "search", job).state == JobState.DONE and worker.lines("batch ") == ["[7]"]
+
+
+@pytest.mark.parametrize("cancelled", [10, 11])
+def test_a_job_that_is_cancelled_while_it_waits_is_not_in_the_batch(client, start, cancelled):
+    """The others run once, even if it was the first."""
+    search = client.queue("search")
+    worker = start("work", 1, 0)
+    for n in 10, 11, 12:
+        put(client, "search", "index", {"n": n}, key=str(n))
+        until(lambda held=n - 9: counts(client, "search") == (0, held))
+    assert search.cancel(key=str(cancelled), revoke=True) == 1
+    # The node reports the cancel to the worker before it delivers this job.
+    assert end_of(client, "search", put(client, "search", "index", b"no JSON")).state == JobState.DEAD
+    for n in 13, 14, 15:
+        put(client, "search", "index", {"n": n})
+    worker.await_lines("batch ")
+    worker.stop()
+    ran = [n for line in worker.lines("batch ") for n in json.loads(line)]
+    assert cancelled not in ran and len(ran) == len(set(ran)) >= 4, ran
+
+
+def test_ctrl_c_stops_async_handlers_without_an_exception(client, run, tmp_path):
+    job = put(client, "a", "hold_a", {"name": "last"})
+    worker = run("env", "--default-signal=INT", *COMMANDS["asyncio"], "work", "1", "0")
+    worker.await_lines("begin last")
+    worker.process.send_signal(signal.SIGINT)
+    (tmp_path / "last").touch()
+    assert worker.ends() == ["begin last", "end last"]
+    assert end_of(client, "a", job).state == JobState.DONE

@@ -416,10 +416,14 @@ class Consumer {
    * @param {number} now
    */
   #releaseStarved(now) {
-    if (this.#startable.length > 0) {
+    const suspect = this.#isolation.awaitsSlot;
+    if (this.#startable.length > 0 || suspect) {
       this.#starvedSince = Math.min(this.#starvedSince, now);
     }
     const since = now - patience(now - this.#starvedSince);
+    if (suspect && Math.max(suspect.arrivedAt, this.#starvedSince) <= since) {
+      this.#release(suspect);
+    }
     while (this.#startable.length > 0 && Math.max(this.#startable[0].arrivedAt, this.#starvedSince) <= since) {
       const job = /** @type {Job} */ (this.#startable.shift());
       if (job.state === "waiting") {
@@ -566,7 +570,7 @@ class Consumer {
         this.#watchLease(job, now);
       }
     }
-    if (this.#sharedSlots?.hasFree === false && !this.#holdsBack) {
+    if (this.#sharedSlots?.hasFree === false && (!this.#holdsBack || this.#isolation.awaitsSlot)) {
       this.#releaseStarved(now);
     }
     const blocked = this.#overdue.blocksEventLoop(now);

@@ -78,6 +78,11 @@ class Isolation {
     return this.#current?.job;
   }
 
+  /** The suspect, if it lacks only a slot to start. */
+  get awaitsSlot() {
+    return this.#current?.step === "alone" && this.#current.job.state === "waiting" ? this.#current.job : undefined;
+  }
+
   /**
    * Takes each message that could start next. Returns whether it is isolated.
    * @param {Job} job

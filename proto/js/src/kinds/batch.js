@@ -9,6 +9,7 @@ const { isVerdict, Later } = require("../verdict.js");
 
 /** @import * as api from "../../types/index.js" */
 /** @typedef {{ size: number, within: number }} Batching */
+/** @typedef {{ jobs: BatchJob[], messages: api.Message[], wake: () => void, done?: Promise<void> }} Batch */
 
 const STOP_CHECK = 100;
 
@@ -32,7 +33,7 @@ class BatchJob {
 }
 
 class Gatherer {
-  /** @type {{ jobs: BatchJob[], wake: () => void, done?: Promise<void> } | undefined} */
+  /** @type {Batch | undefined} */
   #open;
   #batching;
   #handler;
@@ -52,7 +53,8 @@ class Gatherer {
    */
   async run(args, message) {
     const job = new BatchJob(args, message.id);
-    const batch = this.#open ?? { jobs: [], wake: () => {} };
+    const batch = this.#open ?? { jobs: [], messages: [], wake: () => {} };
+    batch.messages.push(message);
     this.#open = batch.jobs.push(job) < this.#batching.size ? batch : undefined;
     if (!this.#open) {
       batch.wake();
@@ -65,13 +67,13 @@ class Gatherer {
   }
 
   /**
-   * @param {{ jobs: BatchJob[], wake: () => void }} batch
+   * @param {Batch} batch
    * @param {api.Message} first
    */
   async #lead(batch, first) {
     const delivery = Message.deliveryOf(first);
     const closesAt = performance.now() + this.#batching.within;
-    while (this.#open === batch && performance.now() < closesAt && !delivery.isStopping()) {
+    while (this.#open === batch && performance.now() < closesAt && !delivery.isStopping() && !delivery.aborted) {
       await new Promise((resolve) => {
         const timer = setTimeout(resolve, Math.min(closesAt - performance.now(), STOP_CHECK));
         batch.wake = () => resolve(clearTimeout(timer));
@@ -80,8 +82,15 @@ class Gatherer {
     if (this.#open === batch) {
       this.#open = undefined;
     }
+    // The call leaves out the cancelled jobs. The first job's cancellation would be the call's own.
+    for (const [index, message] of batch.messages.entries()) {
+      if (delivery.aborted || Message.deliveryOf(message).aborted) {
+        batch.jobs[index].fail(new Later(0));
+      }
+    }
+    const jobs = batch.jobs.filter((job) => !job.failure);
     try {
-      const result = await this.#handler([...batch.jobs], first);
+      const result = jobs.length > 0 ? await this.#handler(jobs, first) : undefined;
       if (isVerdict(result)) {
         throw result;
       }

@@ -132,10 +132,11 @@ class Isolation:
             job.extra_lease = min(max(job.lease, ALLOWANCE), Limit.LEASE_MAX_MS / 1000 - job.lease)
             self._holder.renew(job, records.Isolation.END, partial(self._retracted, job))
 
-    def start_announced(self) -> None:
-        """A shared slot is free, for which the suspect may have waited."""
-        if self.suspect and self._step is Step.RUNNING:
-            self._holder.start_handler(self.suspect)
+    @property
+    def awaits_slot(self) -> Job | None:
+        """The suspect, if it lacks only a shared slot to start."""
+        job = self.suspect
+        return job if job and job.state is State.WAITING and self._step is Step.RUNNING else None
 
     def ended(self, job: Job) -> None:
         """A suspect is settled or lost."""

@@ -119,6 +119,11 @@ class Policy:
     def time_limit(self, fields: Fields) -> float:
         return self._limits.get(fields.get(Field.TAG, ""), NO_LIMITS).time_limit or self.give_up_after
 
+    def overdue_reason(self, fields: Fields) -> str:
+        is_own = self._limits.get(fields.get(Field.TAG, ""), NO_LIMITS).time_limit is not None
+        name = "the time limit of its kind" if is_own else "give_up_after"
+        return f"the handler exceeded {name} ({self.time_limit(fields):g}s)"
+
 
 class State(enum.Enum):
     WAITING = enum.auto()

@@ -262,7 +262,8 @@ class Worker:
 
     def start_next(self) -> bool:
         before = self._running
-        self._isolation.start_announced()
+        if suspect := self._isolation.awaits_slot:
+            self.start_handler(suspect)
         while self._startable and self._running == before < self._executor.slots and not self._isolation.suspect:
             self.start_handler(self._startable.popleft())
         return self._running > before
@@ -349,10 +350,12 @@ class Worker:
 
     def _release_starved(self) -> None:
         """The handlers of other queues have the slots, perhaps for hours."""
-        now = self._host.now()
-        if self._startable:
+        now, suspect = self._host.now(), self._isolation.awaits_slot
+        if self._startable or suspect:
             self._starved_since = min(self._starved_since, now)
         since = now - patience(now - self._starved_since)
+        if suspect and max(suspect.arrived_at, self._starved_since) <= since:
+            self._release(suspect)
         while self._startable and max(self._startable[0].arrived_at, self._starved_since) <= since:
             if (job := self._startable.popleft()).state is State.WAITING:
                 self._release(job)
@@ -530,7 +533,7 @@ class Worker:
     # The time limit.
 
     def _give_up(self, job: Job) -> None:
-        reason = f"the handler exceeded give_up_after ({self._policy.time_limit(job.fields):g}s)"
+        reason = self._policy.overdue_reason(job.fields)
         is_excused = self._host.now() < job.waits_until or self._finder.leader is None
         if is_excused:
             log.warning("%s will run again: %s while it waited for the cluster", self._name(job), reason)

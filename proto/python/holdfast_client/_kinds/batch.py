@@ -46,16 +46,21 @@ class Batching:
     within: float
 
 
+def _is_cancelled(message: BaseMessage) -> bool:
+    return bool(message._job and message._job.cancellation)
+
+
 @dataclass
 class _Batch(Generic[E]):
     full: E
     done: E
     closes_at: float
     jobs: list[BatchJob[Any]] = field(default_factory=list)
+    messages: list[BaseMessage] = field(default_factory=list)
 
     def wait_left(self, first: BaseMessage) -> float:
         """0 once the call is due."""
-        if self.full.is_set() or first._job and first._job.is_stopping:
+        if self.full.is_set() or _is_cancelled(first) or first._job and first._job.is_stopping:
             return 0
         return min(max(self.closes_at - time.monotonic(), 0), STOP_CHECK)
 
@@ -66,10 +71,11 @@ class Gatherer:
         self._open: _Batch[Any] | None = None
         self._lock = threading.Lock()
 
-    def _join(self, job: BatchJob[Any], event: type[E]) -> _Batch[E]:
+    def _join(self, job: BatchJob[Any], message: BaseMessage, event: type[E]) -> _Batch[E]:
         with self._lock:
             batch = self._open = self._open or _Batch(event(), event(), time.monotonic() + self._batching.within)
             batch.jobs.append(job)
+            batch.messages.append(message)
             if len(batch.jobs) == self._batching.size:
                 self._open = None
                 batch.full.set()
@@ -81,6 +87,13 @@ class Gatherer:
                 self._open = None
         return batch.jobs.copy()
 
+    def _take(self, batch: _Batch[Any]) -> list[BatchJob[Any]]:
+        """The jobs for the call, without the cancelled ones. The first job's cancellation would be the call's own."""
+        for job, message in zip(self._close(batch), batch.messages, strict=True):
+            if _is_cancelled(message) or _is_cancelled(batch.messages[0]):
+                job.fail(Later(0))
+        return [job for job in batch.jobs if job.error is None]
+
     @contextmanager
     def _leading(self, batch: _Batch[Any], first: BaseMessage) -> Iterator[None]:
         error: BaseException | None = None
@@ -88,7 +101,7 @@ class Gatherer:
             yield
         except BaseException as raised:
             error = raised
-        if first._job and first._job.cancellation:
+        if _is_cancelled(first):
             # The call may have ended early, through no fault of the other jobs.
             for job in self._close(batch)[1:]:
                 job.fail(Later(0))
@@ -99,23 +112,25 @@ class Gatherer:
 
     def run(self, message: BaseMessage, args: object) -> None:
         job = BatchJob(args, message.id)
-        batch = self._join(job, threading.Event)
+        batch = self._join(job, message, threading.Event)
         if batch.jobs[0] is job:
             with self._leading(batch, message):
                 while left := batch.wait_left(message):
                     batch.full.wait(left)
-                check_result(self._function(self._close(batch)))
+                if jobs := self._take(batch):
+                    check_result(self._function(jobs))
         batch.done.wait()
         job._end()
 
     async def run_async(self, message: BaseMessage, args: object) -> None:
         job = BatchJob(args, message.id)
-        batch = self._join(job, asyncio.Event)
+        batch = self._join(job, message, asyncio.Event)
         if batch.jobs[0] is job:
             with self._leading(batch, message):
                 while left := batch.wait_left(message):
                     with suppress(TimeoutError):
                         await asyncio.wait_for(batch.full.wait(), left)
-                check_result(await self._function(self._close(batch)))
+                if jobs := self._take(batch):
+                    check_result(await self._function(jobs))
         await batch.done.wait()
         job._end()

@@ -37,7 +37,7 @@ class Mismatch(Exception):
 def _plain(value: Any) -> object:
     """What stands in JSON for a value that has no form of its own there."""
     if hasattr(value, "model_dump"):  # pydantic
-        return value.model_dump(mode="json", by_alias=True)
+        return value.model_dump(mode="json", by_alias=True, round_trip=True)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value) if field.init}
     if isinstance(value, enum.Enum):
@@ -93,14 +93,26 @@ def _one_of(choices: tuple[object, ...], value: Any) -> object:
     raise Mismatch(f"must be one of {', '.join(map(encode, choices))}")
 
 
-def _first_match(decoders: list[Decoder], value: Any) -> Any:
-    mismatches = []
+def _is_lossless(decoded: object, value: Any) -> bool:
+    try:
+        return bool(json.loads(encode(decoded)) == value)
+    except (TypeError, ValueError):
+        return False
+
+
+def _best_match(decoders: list[Decoder], value: Any) -> Any:
+    """Several types of a union can fit, because unknown fields are ignored. The first that loses nothing is taken."""
+    matches, mismatches = [], []
     for decoder in decoders:
         try:
-            return decoder(value)
+            matches.append(decoder(value))
         except Mismatch as mismatch:
             mismatches.append(mismatch)
-    raise max(mismatches, key=lambda mismatch: len(mismatch.path))  # The deepest one was probably meant.
+    if not matches:
+        raise max(mismatches, key=lambda mismatch: len(mismatch.path))  # The deepest one was probably meant.
+    if len(matches) == 1:
+        return matches[0]
+    return next((match for match in matches if _is_lossless(match, value)), matches[0])
 
 
 def _tuple(decoders: list[Decoder], value: Any) -> tuple[object, ...]:
@@ -115,6 +127,16 @@ def _pydantic(model: Any, value: Any) -> object:
     except ValueError as error:
         first = typing.cast(Any, error).errors()[0]
         raise Mismatch(f"is invalid: {first['msg']}", *first["loc"]) from None
+
+
+def _required_keys(kind: Any) -> set[str]:
+    """Those of a TypedDict. Its own list is wrong if its annotations are strings."""
+    marks = {name: typing.get_origin(hint) for name, hint in typing.get_type_hints(kind, include_extras=True).items()}
+    return {
+        name
+        for name, mark in marks.items()
+        if mark is typing.Required or mark is not typing.NotRequired and name in kind.__required_keys__
+    }
 
 
 class Fields:
@@ -157,7 +179,7 @@ class Decoders:
         if kind is Literal:
             return partial(_one_of, parameters)
         if kind in (typing.Union, UnionType):
-            return partial(_first_match, [self.of(parameter) for parameter in parameters])
+            return partial(_best_match, [self.of(parameter) for parameter in parameters])
         if kind is tuple and parameters and parameters[-1] is not ...:
             return partial(_tuple, [self.of(parameter) for parameter in parameters])
         if kind in COLLECTIONS:
@@ -186,7 +208,7 @@ class Decoders:
     def _record(self, kind: Any) -> Decoder:
         hints = typing.get_type_hints(kind)
         if typing.is_typeddict(kind):
-            fields = Fields(kind.__required_keys__)
+            fields = Fields(_required_keys(kind))
         else:
             own = [field for field in dataclasses.fields(kind) if field.init]
             hints = {field.name: hints[field.name] for field in own}

@@ -3,6 +3,7 @@
 import asyncio
 import weakref
 from collections.abc import Callable, Collection, Coroutine, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, cast, overload
 
@@ -46,6 +47,11 @@ class BatchDecorator(Protocol):
         ...
 
 
+def _check_parentheses(decorator: str, positional: object) -> None:
+    if positional is not None:
+        raise TypeError(f'write @jobs.{decorator}() with parentheses, and options by name, such as name="send_mail"')
+
+
 class Jobs:
     """The kinds of jobs of an application. It takes the arguments of `Client`, and connects at its first call."""
 
@@ -66,12 +72,14 @@ class Jobs:
             self._async_clients[loop] = self._new_async_client()
         return self._async_clients[loop]
 
-    def kind(self, **options: Unpack[KindOptions]) -> Decorator:
+    def kind(self, _: None = None, /, **options: Unpack[KindOptions]) -> Decorator:
         """A decorator that declares a kind by its handler, whose annotations give the types of arguments and result."""
+        _check_parentheses("kind", _)
         return cast(Decorator, partial(self._add, options, Form, True))
 
-    def declare(self, **options: Unpack[KindOptions]) -> Decorator:
+    def declare(self, _: None = None, /, **options: Unpack[KindOptions]) -> Decorator:
         """Like `kind`, but the function is only a signature. Its handler is elsewhere, or `Kind.handle` adds it."""
+        _check_parentheses("declare", _)
         return cast(Decorator, partial(self._add, options, Form, False))
 
     def batch(self, *, size: int, within: Duration = 1, **options: Unpack[KindOptions]) -> BatchDecorator:
@@ -129,7 +137,9 @@ class Jobs:
         """
         kinds = self._handled(queues)
         if all(map(is_async, kinds)):
-            return asyncio.run(self._work_and_close(queues, options))
+            with suppress(KeyboardInterrupt):  # asyncio raises it after Ctrl-C has stopped the worker
+                asyncio.run(self._work_and_close(queues, options))
+            return
         workers = list(self._workers(kinds, BlockingDispatch, options))
         blocking(create_for_kinds)(self.client, {kind.queue for kind in kinds})
         self.client.serve(*(self.client.queue(queue).consumer(handler, **own) for queue, handler, own in workers))

@@ -13,7 +13,11 @@ import java.util.concurrent.TimeUnit;
 final class Batcher<A> implements Kind.Action<A> {
     private static final long STOP_CHECK = 100;
 
-    private record Batch<A>(List<BatchJob<A>> jobs, CountDownLatch full, CountDownLatch done) {}
+    private record Batch<A>(List<BatchJob<A>> jobs, List<Message> messages, CountDownLatch full, CountDownLatch done) {
+        Batch() {
+            this(new ArrayList<>(), new ArrayList<>(), new CountDownLatch(1), new CountDownLatch(1));
+        }
+    }
 
     private final int size;
     private final long within;
@@ -33,8 +37,9 @@ final class Batcher<A> implements Kind.Action<A> {
         boolean isFirst;
         synchronized (this) {
             isFirst = open == null;
-            batch = isFirst ? new Batch<>(new ArrayList<>(), new CountDownLatch(1), new CountDownLatch(1)) : open;
+            batch = isFirst ? new Batch<>() : open;
             batch.jobs().add(job);
+            batch.messages().add(message);
             open = batch.jobs().size() < size ? batch : null;
             if (open == null) {
                 batch.full().countDown();
@@ -59,7 +64,10 @@ final class Batcher<A> implements Kind.Action<A> {
             while (batch.full().getCount() > 0 && Time.now() < closesAt && !first.isStopping.getAsBoolean()) {
                 batch.full().await(Math.min(closesAt - Time.now(), STOP_CHECK), TimeUnit.MILLISECONDS);
             }
-            action.run(close(batch));
+            List<BatchJob<A>> taken = take(batch, first);
+            if (!taken.isEmpty()) {
+                action.run(taken);
+            }
         } catch (Exception | Error e) {
             error = e;
         }
@@ -72,6 +80,17 @@ final class Batcher<A> implements Kind.Action<A> {
             }
         }
         batch.done().countDown();
+    }
+
+    /** The jobs for the call, without the cancelled ones. The first job's cancellation would be the call's own. */
+    private List<BatchJob<A>> take(Batch<A> batch, Message first) {
+        List<BatchJob<A>> jobs = close(batch);
+        for (int i = 0; i < jobs.size(); i++) {
+            if (first.cancelCause != null || batch.messages().get(i).cancelCause != null) {
+                jobs.get(i).error = new Later(Duration.ZERO);
+            }
+        }
+        return jobs.stream().filter(job -> job.error == null).toList();
     }
 
     private synchronized List<BatchJob<A>> close(Batch<A> batch) {

@@ -292,7 +292,7 @@ final class HeldJobs {
             starvedSince = Math.min(starvedSince, now);
         }
         long since = now - SharedSlots.patience(now - starvedSince);
-        releaseWaiting(job -> job != suspects.current && Math.max(job.arrivedAt, starvedSince) <= since);
+        releaseWaiting(job -> Math.max(job.arrivedAt, starvedSince) <= since);
     }
 
     private void releaseWaiting(Predicate<Job> isChosen) {
@@ -306,7 +306,7 @@ final class HeldJobs {
     }
 
     private Outcome outcomeAtTimeLimit(Job job) {
-        String reason = "the handler exceeded give_up_after (" + Time.describe(options.timeLimit(job.message)) + ")";
+        String reason = options.overdueReason(job.message);
         if (!job.allowance.isWaiting() && client.caller.finder().hasLeader()) {
             return failure(job, reason);
         }

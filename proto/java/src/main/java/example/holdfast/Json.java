@@ -21,6 +21,7 @@ import java.time.LocalDate;
 import java.time.LocalDateTime;
 import java.time.LocalTime;
 import java.time.OffsetDateTime;
+import java.time.format.DateTimeFormatter;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
@@ -64,9 +65,21 @@ final class Json {
     private static Gson newGson() {
         GsonBuilder builder = new GsonBuilder().serializeNulls().disableHtmlEscaping().setStrictness(Strictness.STRICT);
         FROM_TEXT.forEach((type, parse) -> builder
-                .registerTypeAdapter(type, (JsonSerializer<Object>) (value, t, c) -> new JsonPrimitive(value.toString()))
+                .registerTypeAdapter(type, (JsonSerializer<Object>) (value, t, c) -> new JsonPrimitive(textOf(value)))
                 .registerTypeAdapter(type, (JsonDeserializer<Object>) (json, t, c) -> parse.apply(json.getAsString())));
         return builder.registerTypeAdapterFactory(new OptionalAdapters()).create();
+    }
+
+    /** The {@code toString} of these types omits the seconds of a full minute, which RFC 3339 and Go require. */
+    private static String textOf(Object value) {
+        if (value instanceof OffsetDateTime time) {
+            return time.format(DateTimeFormatter.ISO_OFFSET_DATE_TIME);
+        } else if (value instanceof LocalDateTime time) {
+            return time.format(DateTimeFormatter.ISO_LOCAL_DATE_TIME);
+        } else if (value instanceof LocalTime time) {
+            return time.format(DateTimeFormatter.ISO_LOCAL_TIME);
+        }
+        return value.toString();
     }
 
     private static String nameOf(Field field) {

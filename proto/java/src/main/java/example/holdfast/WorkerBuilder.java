@@ -19,6 +19,12 @@ public final class WorkerBuilder {
             long own = limits.getOrDefault(message.tag(), Limits.NONE).timeLimit();
             return own != 0 ? own : giveUpAfter;
         }
+
+        String overdueReason(Message message) {
+            boolean isOwn = limits.getOrDefault(message.tag(), Limits.NONE).timeLimit() != 0;
+            String name = isOwn ? "the time limit of its kind" : "give_up_after";
+            return "the handler exceeded " + name + " (" + Time.describe(timeLimit(message)) + ")";
+        }
     }
 
     /** What a kind has declared. A 0 leaves the limit to the queue and the worker. */
