@@ -1389,8 +1389,8 @@ static int check_modify(struct decode *d, const struct op_modify *modify)
     bool ranks = modify->kind == MODIFY_SET_PRIORITY;
     int rc;
 
-    if (modify->has_id && modify->cursor.data != NULL) {
-        return refuse(d, HF_E_INVALID_ARGUMENT, "cursor",
+    if (modify->has_id && (modify->cursor.data != NULL || modify->tag.data != NULL)) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, modify->tag.data != NULL ? "tag" : "cursor",
                       "cannot be combined with id: omit it");
     }
     rc = check_named(d, modify->has_id, modify->key);

@@ -965,6 +965,8 @@ struct op_modify {
      * random bytes. For five minutes after a success, a repeat with the same value
      * changes nothing and gets the same response; 16 bytes */
     struct slice attempt;
+    /* with `key`: only the messages with this tag, and no bundle; 1..LIMIT_TAG bytes */
+    struct slice tag;
     struct slice publisher; /* set by the state machine: change only the timers of this user */
 };
 

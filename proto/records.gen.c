@@ -1144,6 +1144,9 @@ static const struct field op_modify_fields[] = {
     {.number = FIELD_ATTEMPT, .kind = KIND_BYTES, .flags = FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_modify, attempt), .low = 16, .high = 16,
      .meaning = "cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes after a success, a repeat with the same value changes nothing and gets the same response"},
+    {.number = FIELD_TAG, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_modify, tag), .low = 1, .high = LIMIT_TAG,
+     .meaning = "with `key`: only the messages with this tag, and no bundle"},
 };
 
 static uint64_t op_modify_present(const void *base)
@@ -1165,7 +1168,8 @@ static uint64_t op_modify_present(const void *base)
            (uint64_t)(r->lease.set) << 11 |
            (uint64_t)(r->consumer.data != NULL) << 12 |
            (uint64_t)(r->include_returned) << 13 |
-           (uint64_t)(r->attempt.data != NULL) << 14;
+           (uint64_t)(r->attempt.data != NULL) << 14 |
+           (uint64_t)(r->tag.data != NULL) << 15;
 }
 
 static const struct field op_get_fields[] = {

@@ -162,7 +162,7 @@
  *      all commands select the same messages by group (lease/group_select.h)
  *      a slot and a dead letter record the time of the last failure; the `failed` commands take `since`
  *      an index of due retries, and of ready messages that have left their group (lease/returned.h)
- *      a QUEUE_PURGE with `tag`
+ *      a QUEUE_PURGE or a MODIFY with `tag`
  *      a retry takes its place by the time at which it is ready again (lease/requeue.h)
  *      priorities and filters apply within a group without an order (lease/candidate.h)
  *      the default of `retry_max` is an hour (a minute before)

@@ -18,6 +18,7 @@ const (
 type Target struct {
 	id  *ID
 	key string
+	tag string // only for the cancel of a kind
 }
 
 // ByID selects the job with this id.

@@ -165,9 +165,12 @@ func (k Kind[A, R]) TxSend(args A, options ...SendOption) TxItem {
 	return TxItem{item: wire.TxItem{Queue: k.Queue, Kind: wire.TxSend}, send: job, ofKind: true, err: err}
 }
 
-// Cancel cancels the jobs with a key or id in the kind's queue, even running ones, and returns their number.
+// Cancel cancels the kind's jobs with a key, or the job with an id, even running ones, and returns their number.
 func (k Kind[A, R]) Cancel(ctx context.Context, target Target) (int, error) {
 	var report CancelReport
+	if target.id == nil {
+		target.tag = k.name
+	}
 	err := k.withQueue(func(q *Queue) (err error) {
 		report, err = q.CancelWithReport(ctx, target, IncludeReady(), Revoke())
 		return err

@@ -141,7 +141,7 @@ type CancelReport struct {
 func (q *Queue) CancelWithReport(ctx context.Context, target Target, options ...CancelOption) (CancelReport, error) {
 	c := newCancel(target.key, options)
 	request := wire.ModifyRequest{
-		Queue: q.name, Kind: wire.ModifyCancel, ID: target.id, Key: target.key,
+		Queue: q.name, Kind: wire.ModifyCancel, ID: target.id, Key: target.key, Tag: target.tag,
 		IncludeReady: c.IncludeReady, Revoke: c.Revoke,
 	}
 	var report CancelReport

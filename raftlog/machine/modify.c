@@ -47,6 +47,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/publisher.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/standing.h"
 #include "raftlog/machine/lease/requeue.h"
 
@@ -334,6 +335,13 @@ static int refuse_expired(struct change *c, struct message_id id,
                               "queue", error);
 }
 
+static bool has_wanted_tag(struct change *c, uint64_t id)
+{
+    const struct slot any = {.flags = SLOT_TAGGED}; /* A lookup may not have read the slot. */
+
+    return tags_match(c->m, id, &any, c->op->tag);
+}
+
 /* One message. The first that is changed is the one that the answer shows. */
 static int change_one(struct change *c, struct message_id id,
                       struct op_modify_reply *out, struct op_error *error)
@@ -347,6 +355,9 @@ static int change_one(struct change *c, struct message_id id,
     rc = lookup_message(c->m, c->q, id, &c->m->arena, &found, error);
     if (rc == HF_OK && !publisher_admits(c->m, c->op->publisher, id.low)) {
         return publisher_refuse(c->m, error);
+    }
+    if (rc == HF_OK && !has_wanted_tag(c, id.low)) {
+        return HF_E_MESSAGE_NOT_FOUND; /* Only change_keyed gets this, and leaves it out. */
     }
     if (rc == HF_OK && c->op->revoke && !found.exact) {
         lookup_lease(c->m, c->q, id.low, &found);
@@ -480,7 +491,8 @@ static int change_keyed(struct change *c, struct modify_result *result,
 
         refuse_printable(op->key, shown);
         first = refuse(&c->m->arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
-                       "no message in this %s has the key %s", queue_noun(c->q), shown);
+                       "no message in this %s has the key %s%s", queue_noun(c->q), shown,
+                       op->tag.data != NULL ? " and this tag" : "");
     }
     return first;
 }
@@ -493,7 +505,7 @@ static void cancel_bundle(struct change *c, struct op_modify_reply *out)
     struct bundle b;
 
     if (c->m->level < LEVEL_SAFE_BUNDLES || op->kind != MODIFY_CANCEL || !op->include_ready ||
-        op->if_version != 0 ||
+        op->if_version != 0 || op->tag.data != NULL ||
         !(op->has_id ? op->id.high != 0 && bundle_find_by_id(c->m, c->q, op->id, &b)
                      : bundle_find(c->m, c->q, op->key, &b)) ||
         b.state == BUNDLE_FINISHED ||

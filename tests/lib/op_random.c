@@ -378,6 +378,7 @@ static void make_modify(struct dice *r, struct op_modify *modify)
     make_named(r, &modify->has_id, &modify->id, &modify->key);
     if (modify->has_id) {
         modify->cursor = (struct slice){0};
+        modify->tag = (struct slice){0};
     }
     if (modify->kind != MODIFY_RESCHEDULE) {
         modify->delay.set = false;

@@ -423,6 +423,10 @@ static void draw_modify(struct episode *e, struct op_request *q)
     op->attempt = draw_cancel_attempt(e);
     if (one_in(e, 3)) {
         op->key = draw_key(e);
+        /* The index chooses it, so that the recorded seeds keep their other draws. */
+        if (e->model.level >= 11 && e->rig.index % 3 == 0) {
+            op->tag = slice_text(model_tags[1 + e->rig.index % 2]);
+        }
         if (one_in(e, 10)) {
             uint8_t *after = arena_get(&e->rig.arena, 8); /* an id */
 

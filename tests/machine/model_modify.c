@@ -240,6 +240,9 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
         int verdict = verdict_of(m, op, msg);
 
         after = msg->id;
+        if (op->tag.data != NULL && !slice_equal(op->tag, slice_text(model_tags[msg->tag]))) {
+            continue;
+        }
         if (verdict == HF_OK && model_change(m, op, msg, due_ms)) {
             first = done++ == 0 ? before : first;
             continue;

@@ -41,6 +41,7 @@
     {OP_MODIFY, 20, "lease={}", ""}, \
     {OP_MODIFY, 97, "consumer={}", ""}, \
     {OP_MODIFY, 262, "include_returned", ""}, \
+    {OP_MODIFY, 5, "tag={}", ""}, \
     {OP_REPLAY, 43, "from={}", ""}, \
     {OP_REPLAY, 44, "to={}", ""}, \
     {OP_REPLAY, 27, "id={}", ""}, \

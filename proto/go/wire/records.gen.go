@@ -1735,6 +1735,8 @@ type ModifyRequest struct {
 	// Attempt: cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five
 	// minutes after a success, a repeat with the same value changes nothing and gets the same response.
 	Attempt []byte
+	// Tag: with key: only the messages with this tag, and no bundle.
+	Tag string
 }
 
 func (r *ModifyRequest) encode(e *encoder) {
@@ -1795,6 +1797,10 @@ func (r *ModifyRequest) encode(e *encoder) {
 		e.field(&m, 21)
 		e.bytes(r.Attempt)
 	}
+	if r.Tag != "" {
+		e.field(&m, 5)
+		e.text(r.Tag)
+	}
 	e.endRecord(m)
 }
 
@@ -1831,6 +1837,8 @@ func (r *ModifyRequest) decode(d *decoder) {
 			r.IncludeReturned = d.bool()
 		case 21:
 			r.Attempt = d.bytes()
+		case 5:
+			r.Tag = d.text()
 		default:
 			d.skip()
 		}

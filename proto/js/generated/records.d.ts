@@ -546,6 +546,8 @@ export interface ModifyInput {
    * after a success, a repeat with the same value changes nothing and gets the same response
    */
   attempt?: Uint8Array;
+  /** with `key`: only the messages with this tag, and no bundle */
+  tag?: string;
 }
 
 export interface GetInput {

@@ -323,6 +323,7 @@ const modifyRecord = {
   consumer: { number: 97, type: "text" },
   includeReturned: { number: 262, type: "bool" },
   attempt: { number: 21, type: "bytes" },
+  tag: { number: 5, type: "text" },
 };
 
 /** @type {Table} */

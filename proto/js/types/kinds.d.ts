@@ -87,7 +87,7 @@ export interface Kind<Args, Result = void, Checked = Args> {
   job(args: Args, options?: JobOptions): Outgoing & { queue: string };
   /** The job with this id, which another process may have sent. */
   sent(id: string): Sent<Result>;
-  /** Cancels the jobs with this key or id in the kind's queue, even running ones. Resolves to their number. */
+  /** Cancels the kind's jobs with this key, or the job with this id, even running ones. Resolves to their number. */
   cancel(target: Target): Promise<number>;
   /** Opens a bundle whose final job is of this kind, by default with a random name. Parts join it by `bundle`. */
   openBundle(name?: string, options?: BundleOptions): Promise<Bundle>;

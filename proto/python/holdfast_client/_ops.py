@@ -551,6 +551,7 @@ def modify(
     consumer: str | None = None,
     include_returned: bool | None = None,
     attempt: bytes | None = None,
+    tag: str | None = None,
 ) -> Plan[records.ModifyReply]:
     """Cancel, reschedule or otherwise change messages by id or key. A key may match several messages, and all of them
     are changed. If a change races with a delivery, the response shows which came first."""
@@ -583,6 +584,8 @@ def modify(
         fields[262] = include_returned
     if attempt is not None:
         fields[21] = attempt
+    if tag is not None:
+        fields[5] = tag
     return records.ModifyReply.decode((yield Request(Op.MODIFY, fields)).fields)
 
 

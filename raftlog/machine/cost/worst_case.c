@@ -519,7 +519,10 @@ static struct cost modification(bool has_id, bool revokes)
 
 static struct cost worst_modify(const struct op_modify *op)
 {
-    return modification(op->has_id, op->revoke);
+    struct cost cost = modification(op->has_id, op->revoke);
+
+    cost_add(&cost, &one_read, op->tag.data != NULL ? STEP(MODIFY_KEYED) : 0);
+    return cost;
 }
 
 /* Returns the number of messages that the item changes. */

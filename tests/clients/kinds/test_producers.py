@@ -3,7 +3,7 @@
 import json
 from datetime import timedelta
 
-from conftest import COMMANDS
+from conftest import COMMANDS, put
 from holdfast_client.records import MessageState
 
 DAY_MS = 24 * 3600 * 1000
@@ -22,7 +22,11 @@ def test_each_language_gets_the_result_of_each_other(holdfast, run, start, langu
 
 def test_every_way_to_send(client, start):
     client.queue("b").create(keep_finished=timedelta(hours=1))
+    client.queue("bad").create()
+    other_kind = put(client, "bad", "hang", {}, key="paid")
     cancelled, row, failed = start("send").ends()
+    assert client.queue("bad").cancel(id=other_kind, include_ready=True) == 1
+    client.ops.queue_delete(queue="bad")
     assert (cancelled, failed) == ("cancelled 1 0 0", "failed true")
     row = json.loads(row.removeprefix("row "))
     assert without_nulls(row.pop("body")) == {"order": 3, "to": "eve", "items": []}

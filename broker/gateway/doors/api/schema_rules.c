@@ -91,7 +91,8 @@ static const struct {
                    "kind=take !lease, !kind=take lease, kind=take !id, "
                    "kind=priority !priority, !kind=priority priority, "
                    "!kind=cancel include_ready=true, !kind=cancel revoke=true, "
-                   "!kind=cancel include_returned=true"},
+                   "!kind=cancel include_returned=true, id tag, id tag_base64, tag "
+                   "tag_base64"},
     {"op_kick", "id count"},
     {"op_explain", "id key"},
     {"op_failed_list", "error_id last_error, " ONE_FORM},

@@ -150,7 +150,8 @@ class Kind {
   /** @type {AnyKind["cancel"]} */
   async cancel(target) {
     try {
-      return await this.#queue.cancel({ ...target, includeReady: true, revoke: true });
+      const own = { ...target, tag: "key" in target ? this.name : undefined };
+      return await this.#queue.cancel({ ...own, includeReady: true, revoke: true });
     } catch (error) {
       if (error instanceof MessageNotFound || error instanceof QueueNotFound) {
         return 0;

@@ -14,10 +14,10 @@ from .._error import HoldfastError
 from .._outgoing import Outgoing, SendOptions
 from .._plan import Caller, Plan, awaitable, blocking
 from .._spec import Field, Limit, Op
-from .._values import Duration, seconds
+from .._values import Duration, Fields, seconds
 from .._verdict import check_handler
 from ..errors import MessageNotFound, QueueNotFound, Timeout
-from ..records import Job, JobState, SendResult
+from ..records import Job, JobState, ModifyKind, SendResult
 from .codec import decode
 from .form import Form
 
@@ -87,9 +87,12 @@ def send_all(client: Caller, jobs: Iterable[Outgoing]) -> Plan[None]:
         yield from calls.send_batch(calls.Named(client._runner, name), own)
 
 
-def _cancel(queue: calls.Named, key: str | None, id: str | None) -> Plan[int]:
+def _cancel(queue: calls.Named, tag: str, key: str | None, id: str | None) -> Plan[int]:
+    fields: Fields = {Field.QUEUE: queue.name, Field.INCLUDE_READY: True, Field.REVOKE: True}
+    if id is None:
+        fields[Field.TAG] = tag
     try:
-        return (yield from calls.cancel(queue, key=key, id=id, include_ready=True, revoke=True))
+        return (yield from calls.modify(Op.MODIFY, ModifyKind.CANCEL, key, id, fields))
     except (QueueNotFound, MessageNotFound):
         return 0
 
@@ -201,11 +204,11 @@ class Kind(Generic[P, R]):
         return Sent(self, id)
 
     def cancel(self, *, key: str | None = None, id: str | None = None) -> int:
-        """Cancel the jobs with this key or id in the kind's queue, even running ones. Returns their number."""
-        return blocking(_cancel)(self._queue, key, id)
+        """Cancel the kind's jobs with this key, or the job with this id, even running ones. Returns their number."""
+        return blocking(_cancel)(self._queue, self.name, key, id)
 
     async def cancel_async(self, *, key: str | None = None, id: str | None = None) -> int:
-        return await awaitable(_cancel)(self._async_queue, key, id)
+        return await awaitable(_cancel)(self._async_queue, self.name, key, id)
 
     def open_bundle(self, name: str | None = None, *, on_dead: OnDead = "wait") -> Bundle:
         """Open a bundle whose final job is of this kind, by default with a random name. Parts join it by `options`."""

@@ -289,7 +289,7 @@ public final class Holdfast implements AutoCloseable {
         public CancelReport cancelWithReport(Target target, CancelOption... options) {
             List<CancelOption> chosen = List.of(options);
             var request = new Wire.ModifyRequest().kind(Wire.ModifyKind.CANCEL).id(target.id).key(target.key)
-                    .includeReady(chosen.contains(CancelOption.INCLUDE_READY));
+                    .tag(target.tag).includeReady(chosen.contains(CancelOption.INCLUDE_READY));
             if (chosen.contains(CancelOption.REVOKE)) {
                 request.revoke(true);
             }

@@ -222,11 +222,11 @@ public final class Kind<A, R> {
         return new Sent<>(client.queue(queue), id, resultType);
     }
 
-    /** Cancels the jobs with a key or id in the kind's queue, even running ones, and returns their number. */
+    /** Cancels the kind's jobs with a key, or the job with an id, even running ones, and returns their number. */
     public long cancel(Target target) {
         try {
-            return client.queue(queue).cancelWithReport(target, CancelOption.INCLUDE_READY, CancelOption.REVOKE)
-                    .cancelled();
+            return client.queue(queue)
+                    .cancelWithReport(target.ofKind(name), CancelOption.INCLUDE_READY, CancelOption.REVOKE).cancelled();
         } catch (HoldfastException.MessageNotFound | HoldfastException.QueueNotFound e) {
             return 0;
         }

@@ -7,15 +7,23 @@ public final class Target {
     /** One of these two is null. */
     final String id;
     final String key;
+    /** Only for the cancel of a kind, and otherwise null. */
+    final String tag;
 
-    private Target(String id, String key) {
+    private Target(String id, String key, String tag) {
         this.id = id;
         this.key = key;
+        this.tag = tag;
+    }
+
+    /** With a key, it selects only the jobs of this kind. */
+    Target ofKind(String name) {
+        return id != null ? this : new Target(null, key, name);
     }
 
     /** The job with this id. */
     public static Target id(String id) {
-        return new Target(Objects.requireNonNull(id), null);
+        return new Target(Objects.requireNonNull(id), null, null);
     }
 
     /**
@@ -23,6 +31,6 @@ public final class Target {
      * ended, or else of the one that ended last.
      */
     public static Target key(String key) {
-        return new Target(null, Objects.requireNonNull(key));
+        return new Target(null, Objects.requireNonNull(key), null);
     }
 }

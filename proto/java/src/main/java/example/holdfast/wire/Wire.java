@@ -3071,6 +3071,11 @@ public final class Wire {
         public byte[] attempt() { return attempt == null ? new byte[0] : attempt; }
         public ModifyRequest attempt(byte[] value) { attempt = value; return this; }
 
+        String tag;
+        /** With key: only the messages with this tag, and no bundle. */
+        public String tag() { return tag == null ? "" : tag; }
+        public ModifyRequest tag(String value) { tag = value; return this; }
+
         @Override public int operation() { return 27; }
         @Override public ModifyReply newReply() { return new ModifyReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3080,7 +3085,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, kind, id, key, deliverAt, delay, priority, includeReady, revoke,
-                ifVersion, cursor, lease, consumer, includeReturned, attempt});
+                ifVersion, cursor, lease, consumer, includeReturned, attempt, tag});
             out.text(1, queue);
             out.unsigned(23, kind);
             out.id(27, id);
@@ -3096,6 +3101,7 @@ public final class Wire {
             out.text(97, consumer);
             out.bool(262, includeReturned);
             out.bytes(21, attempt);
+            out.text(5, tag);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3115,6 +3121,7 @@ public final class Wire {
                 case 97 -> consumer = in.text();
                 case 262 -> includeReturned = in.bool();
                 case 21 -> attempt = in.bytes();
+                case 5 -> tag = in.text();
                 default -> in.skip();
             }
         }
