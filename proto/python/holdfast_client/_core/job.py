@@ -150,8 +150,8 @@ class Job:
     fields: Fields
     lease: float
     expires_at: float
-    arrived_at: float = 0.0
     suspicion: int = 0
+    arrived_at: float = 0.0
     state: State = State.WAITING
     give_up_at: float = math.inf
     waits_until: float = -math.inf

@@ -183,7 +183,8 @@ class Worker:
                 continue
             ends = fields[Field.NEXT_VISIBLE_AT]
             lease_ms = ends - fields.get(Field.LEASED_SINCE, reply.cluster_ms)
-            job = self._jobs[fields[Field.RECEIPT]] = Job(fields, lease_ms / 1000, reply.host_time(ends), now)
+            job = Job(fields, lease_ms / 1000, reply.host_time(ends), arrived_at=now)
+            self._jobs[fields[Field.RECEIPT]] = job
             if (tries := self._policy.tries(fields)) and fields.get(Field.FAILURES, 0) + 1 >= tries:
                 fields[Field.LAST_TRY] = True
             if not self._policy.interruptible and fields.get(Field.DELIVERIES, 0) > 1 and (held := self._resume(job)):
