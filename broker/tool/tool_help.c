@@ -226,16 +226,6 @@ static void markdown_flags(FILE *out, const struct tool_flag *flags)
     }
 }
 
-static void markdown_settings(FILE *out)
-{
-    struct tool_setting s;
-
-    fputs("\n| attribute | default | description |\n|---|---|---|\n", out);
-    for (unsigned n = 0; tool_setting_at(n, &s); n++) {
-        fprintf(out, "| `%s` | %s | %s |\n", s.name, s.fallback, s.help);
-    }
-}
-
 void tool_write_markdown(FILE *out)
 {
     const struct tool_command *c;
@@ -274,7 +264,7 @@ void tool_write_markdown(FILE *out)
             markdown_flags(out, c->flags);
         }
         if (c->run == tool_queue_create) {
-            markdown_settings(out);
+            fputs("\n[Queue attributes](attributes.md) lists the attributes.\n", out);
         }
     }
 }

@@ -27,38 +27,36 @@ def paragraph(text: str) -> str:
 
 
 def bounds(member: Member) -> str:
-    fixed = {"bool": "true or false", "id": "16 bytes", "fields": "one"}
-    if member.type in fixed:
-        return fixed[member.type]
-    if member.name == "status":
-        return "a status"
-    is_string = member.type in ("text", "bytes")
-    if not member.range:
-        return "any length" if is_string else "any"
+    """Return the bounds, or nothing if the type says it all."""
+    if member.type in ("bool", "id", "fields") or member.name == "status" or not member.range:
+        return ""
     low, high = (number.value for number in member.range)
-    if is_string:
+    if member.type in ("text", "bytes"):
         return f"{high} bytes" if low == high else f"{low} to {high} bytes"
     if member.item_bytes:
         return f"{low} to {high}, each 1 to {member.item_bytes.value} bytes"
     if (low, high) == (0, 2**32 - 1):
-        return "any"
+        return ""
     return f"{low} to {high}{' pairs' if member.type == 'map' else ''}"
 
 
 def member_row(member: Member) -> tuple[object, ...]:
-    presence = "required" if member.required else f"default {member.default.value}" if member.default else "optional"
-    return member.name, member.field.number, member.type, presence, bounds(member), member.doc
+    presence = "required" if member.required else f"default {member.default.value}" if member.default else ""
+    values = "; ".join(part for part in (presence, bounds(member)) if part)
+    return member.name, member.field.number, member.type, values, member.doc
 
 
 def record_blocks(record: Record, intro: str, shown: set[str]) -> list[str]:
     """Return the table of a record, and of each nested record that the page has not shown yet."""
     shown.add(record.name)
-    heading = ("field", "number", "type", "presence", "bounds", "meaning")
+    heading = ("field", "number", "type", "values", "meaning")
     blocks = [paragraph(record.intro or intro), f"<!-- record: op_{record.name} -->"]
-    blocks += [table(heading, map(member_row, record.members)), paragraph(record.remarks)]
+    # Of the inherited members only `status` is shown, because the others have a table of their own.
+    members = record.own + record.inherited[:1]
+    blocks += [table(heading, map(member_row, members)), paragraph(record.remarks)]
     for member in record.own:
         if member.record and member.record.name not in shown:
-            error = " (from `status` on: [what went wrong](#what-went-wrong) with this entry alone)"
+            error = " (an entry that has failed also says [what went wrong](#what-went-wrong))"
             lead = f"{'Each of ' if member.type == 'maps' else ''}`{member.name}`"
             blocks += record_blocks(member.record, f"{lead}{error if member.record.inherited else ''}:", shown)
     return blocks

@@ -7,7 +7,6 @@
 #include "proto/field.h"
 #include "proto/frame.h"
 #include "proto/limits.h"
-#include "raftlog/machine/queue.h"
 #include "tests/lib/op_random.h"
 #include "tests/lib/page.h"
 #include "tests/lib/test.h"
@@ -63,24 +62,18 @@ static void rows_check(struct rows *r, const char *line, const char *source)
     free(r->text);
 }
 
+/* Leaves `out` as it is if the type says it all. */
 static void print_bounds(const struct field *f, char *out, size_t size)
 {
     switch ((enum field_kind)f->kind) {
     case KIND_BOOL:
-        snprintf(out, size, "true or false");
-        return;
     case KIND_STATUS:
-        snprintf(out, size, "a status");
-        return;
     case KIND_ID:
     case KIND_OPTIONAL_ID:
-        snprintf(out, size, "16 bytes");
+    case KIND_RECORD:
         return;
     case KIND_MAP:
         snprintf(out, size, "0 to %" PRId64 " pairs", f->high);
-        return;
-    case KIND_RECORD:
-        snprintf(out, size, "one");
         return;
     case KIND_TEXTS_RAW:
         snprintf(out, size, "0 to %" PRId64 ", each 1 to %u bytes", f->high,
@@ -90,17 +83,13 @@ static void print_bounds(const struct field *f, char *out, size_t size)
     case KIND_BYTES:
         if (f->low == f->high) {
             snprintf(out, size, "%" PRId64 " bytes", f->high);
-        } else if (f->high == LIMIT_FRAME_BYTES) {
-            snprintf(out, size, "any length");
-        } else {
+        } else if (f->high != LIMIT_FRAME_BYTES) {
             snprintf(out, size, "%" PRId64 " to %" PRId64 " bytes", f->low, f->high);
         }
         return;
     default:
-        if ((f->flags & FIELD_ANY) != 0 || f->low == INT64_MIN ||
-            (f->low == 0 && f->high == UINT32_MAX)) {
-            snprintf(out, size, "any");
-        } else {
+        if ((f->flags & FIELD_ANY) == 0 && f->low != INT64_MIN &&
+            (f->low != 0 || f->high != UINT32_MAX)) {
             snprintf(out, size, "%" PRId64 " to %" PRId64, f->low, f->high);
         }
         return;
@@ -109,8 +98,8 @@ static void print_bounds(const struct field *f, char *out, size_t size)
 
 static void print_row(const struct record *record, const struct field *f, FILE *out)
 {
-    char needed[32] = "optional";
-    char bounds[64];
+    char needed[32] = "";
+    char bounds[64] = "";
 
     if (f->meaning == NULL) {
         fail_msg("proto/spec: the row of %s in %s does not say what it means",
@@ -122,8 +111,28 @@ static void print_row(const struct record *record, const struct field *f, FILE *
         snprintf(needed, sizeof needed, "default %" PRId64, f->absent);
     }
     print_bounds(f, bounds, sizeof bounds);
-    fprintf(out, "| %s | %u | %s | %s | %s | %s |\n", field_name(f->number), f->number,
-            field_type(f->number), needed, bounds, f->meaning);
+    fprintf(out, "| %s | %u | %s | %s%s%s | %s |\n", field_name(f->number), f->number,
+            field_type(f->number), needed,
+            needed[0] != '\0' && bounds[0] != '\0' ? "; " : "", bounds, f->meaning);
+}
+
+/* The number of rows in the table of a record. The result of an entry ends with its
+ * status and the fields of an error, which have their own table. */
+static uint32_t rows_of(const struct record *record)
+{
+    const struct record *error = record_of_error();
+
+    for (uint32_t i = 0; i < record->count; i++) {
+        if (record->fields[i].kind == KIND_STATUS &&
+            record->count == i + 1 + error->count) {
+            for (uint32_t e = 0; e < error->count; e++) {
+                assert_int_equal(record->fields[i + 1 + e].number,
+                                 error->fields[e].number);
+            }
+            return i + 1;
+        }
+    }
+    return record->count;
 }
 
 static void assert_record_documented(const struct record *record)
@@ -132,7 +141,7 @@ static void assert_record_documented(const struct record *record)
     struct rows rows;
 
     rows_begin(&rows);
-    for (uint32_t i = 0; i < record->count; i++) {
+    for (uint32_t i = 0; i < rows_of(record); i++) {
         print_row(record, &record->fields[i], rows.file);
     }
     snprintf(line, sizeof line, "<!-- record: %s -->", record->name);
@@ -293,53 +302,6 @@ static void the_limits_are_documented(void **state)
     }
 }
 
-static void print_attribute(const struct queue_attribute_info *info, FILE *out)
-{
-    static const char *const types[] = {
-        [ATTRIBUTE_MS] = "ms",       [ATTRIBUTE_BYTES] = "bytes",
-        [ATTRIBUTE_COUNT] = "count", [ATTRIBUTE_PERCENT] = "percent",
-        [ATTRIBUTE_BOOL] = "bool",   [ATTRIBUTE_ENUM] = "text",
-        [ATTRIBUTE_TEXT] = "text"};
-    const char *choice = info->choices;
-
-    fprintf(out, "| %s | %s | ", info->name, types[info->type]);
-    switch (info->type) {
-    case ATTRIBUTE_BOOL:
-        fprintf(out, "%s | true or false", info->fallback != 0 ? "true" : "false");
-        break;
-    case ATTRIBUTE_ENUM:
-        for (int64_t i = 0; i < info->fallback; i++) {
-            choice = strchr(choice, '|') + 1;
-        }
-        fprintf(out, "%.*s | ", (int)strcspn(choice, "|"), choice);
-        for (const char *c = info->choices; *c != '\0'; c++) {
-            *c == '|' ? fputs(", ", out) : fputc(*c, out);
-        }
-        break;
-    case ATTRIBUTE_TEXT:
-        fprintf(out, "empty | %" PRId64 " to %" PRId64 " bytes", info->low, info->high);
-        break;
-    default:
-        fprintf(out, "%" PRId64 " | %" PRId64 " to %" PRId64, info->fallback, info->low,
-                info->high);
-        break;
-    }
-    fprintf(out, " | %s |\n", info->help);
-}
-
-/* The table of queue attributes is that of the state machine. */
-static void the_queue_attributes_are_documented(void **state)
-{
-    struct rows rows;
-
-    (void)state;
-    rows_begin(&rows);
-    for (unsigned a = 0; a < QUEUE_ATTRIBUTES; a++) {
-        print_attribute(queue_attribute_info((enum queue_attribute)a), rows.file);
-    }
-    rows_check(&rows, "### Queue attributes", "proto/queue_attributes.h");
-}
-
 static int hex_value(char c)
 {
     return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
@@ -457,7 +419,6 @@ int main(void)
         cmocka_unit_test(every_operation_is_documented),
         cmocka_unit_test(the_statuses_are_documented),
         cmocka_unit_test(the_limits_are_documented),
-        cmocka_unit_test(the_queue_attributes_are_documented),
         cmocka_unit_test(the_example_is_what_is_sent),
     };
 

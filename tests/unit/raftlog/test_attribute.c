@@ -213,6 +213,23 @@ static void texts_are_bounded_and_compared(void **state)
                         "nothing");
 }
 
+static void describe_other_names(const struct queue_attribute_info *info, FILE *out)
+{
+    static const char *const words[][2] = {
+#define X(word, attribute) {word, #attribute},
+        QUEUE_ATTRIBUTE_WORDS(X)
+#undef X
+    };
+    const char *before = ". In other brokers: ";
+
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (strcmp(words[i][1], info->name) == 0) {
+            fprintf(out, "%s%s", before, words[i][0]);
+            before = ", ";
+        }
+    }
+}
+
 static void describe(const struct queue_attribute_info *info, FILE *out)
 {
     static const char *const types[] = {
@@ -221,7 +238,7 @@ static void describe(const struct queue_attribute_info *info, FILE *out)
     fprintf(out, "| `%s` | %s | ", info->name, types[info->type]);
     switch (info->type) {
     case ATTRIBUTE_BOOL:
-        fprintf(out, "%s | | | %s |\n", info->fallback != 0 ? "true" : "false",
+        fprintf(out, "%s | | | %s", info->fallback != 0 ? "true" : "false",
                 info->help);
         break;
     case ATTRIBUTE_ENUM:
@@ -232,16 +249,19 @@ static void describe(const struct queue_attribute_info *info, FILE *out)
         for (const char *c = info->choices; *c != '\0'; c++) {
             *c == '|' ? fputs("`, `", out) : fputc(*c, out);
         }
-        fprintf(out, "` |\n");
+        fputc('`', out);
         break;
     case ATTRIBUTE_TEXT:
-        fprintf(out, "empty | | | %s |\n", info->help);
+        fprintf(out, "empty | %lld | %lld bytes | %s", (long long)info->low,
+                (long long)info->high, info->help);
         break;
     default:
-        fprintf(out, "%lld | %lld | %lld | %s |\n", (long long)info->fallback,
+        fprintf(out, "%lld | %lld | %lld | %s", (long long)info->fallback,
                 (long long)info->low, (long long)info->high, info->help);
         break;
     }
+    describe_other_names(info, out);
+    fputs(" |\n", out);
 }
 
 /* The page has a row for each attribute, with its default and bounds, and no other
