@@ -210,19 +210,88 @@ void tool_help_all(FILE *out)
     }
 }
 
+#define FLAG_HEADING "\n| flag | description |\n|---|---|\n"
+
+/* The manual describes a flag only once if it means the same in so many commands. */
+#define COMMON_FLAG_FROM 4
+
+/* Returns the first command that takes the flag, or NULL if the flag is not common. */
+static const struct tool_command *common_flag(const struct tool_flag *flag)
+{
+    const struct tool_command *first = NULL;
+    unsigned count = 0;
+
+    for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
+        for (const struct tool_flag *f = c->flags; f != NULL && f->name != NULL; f++) {
+            if (strcmp(f->name, flag->name) != 0) {
+                continue;
+            }
+            if (strcmp(f->help, flag->help) != 0) {
+                return NULL;
+            }
+            if (count++ == 0) {
+                first = c;
+            }
+        }
+    }
+    return count >= COMMON_FLAG_FROM ? first : NULL;
+}
+
+static void markdown_flag_name(FILE *out, const struct tool_flag *flag)
+{
+    fprintf(out, "`--%s%s%s`", flag->name, flag->value != NULL ? " " : "",
+            flag->value != NULL ? flag->value : "");
+}
+
+static void markdown_flag(FILE *out, const struct tool_flag *flag)
+{
+    fputs("| ", out);
+    markdown_flag_name(out, flag);
+    fputs(" | ", out);
+    for (const char *at = flag->help; *at != '\0'; at++) {
+        if (*at == '|') {
+            fputc('\\', out);
+        }
+        fputc(*at, out);
+    }
+    fprintf(out, "%s |\n", flag->many ? " (may be repeated)" : "");
+}
+
 static void markdown_flags(FILE *out, const struct tool_flag *flags)
 {
-    fputs("\n| flag | description |\n|---|---|\n", out);
-    for (; flags->name != NULL; flags++) {
-        fprintf(out, "| `--%s%s%s` | ", flags->name, flags->value != NULL ? " " : "",
-                flags->value != NULL ? flags->value : "");
-        for (const char *at = flags->help; *at != '\0'; at++) {
-            if (*at == '|') {
-                fputc('\\', out);
-            }
-            fputc(*at, out);
+    const char *heading = FLAG_HEADING;
+    bool has_common = false;
+
+    for (const struct tool_flag *f = flags; f->name != NULL; f++) {
+        if (common_flag(f) == NULL) {
+            fputs(heading, out);
+            heading = "";
+            markdown_flag(out, f);
         }
-        fprintf(out, "%s |\n", flags->many ? " (may be repeated)" : "");
+    }
+    for (const struct tool_flag *f = flags; f->name != NULL; f++) {
+        if (common_flag(f) != NULL) {
+            fputs(has_common ? ", " : "\n[Common flags](#common-flags): ", out);
+            markdown_flag_name(out, f);
+            has_common = true;
+        }
+    }
+    if (has_common) {
+        fputs(".\n", out);
+    }
+}
+
+static void markdown_common_flags(FILE *out)
+{
+    fputs("\n## Common flags\n\n"
+          "Several commands take these flags, so their sections only name them.\n" FLAG_HEADING,
+          out);
+    for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
+        for (const struct tool_flag *f = c->flags; f != NULL && f->name != NULL; f++) {
+            if (common_flag(f) == c) {
+                markdown_flag(out, f);
+            }
+        }
     }
 }
 
@@ -249,6 +318,7 @@ void tool_write_markdown(FILE *out)
         fprintf(out, "| %d | %s |\n", code, tool_exit_meanings[code]);
     }
     fputs("\nErrors go to stderr as `holdfast: <command>: <cause>: <what to do>`.\n", out);
+    markdown_common_flags(out);
     for (c = tool_commands; c->name != NULL; c++) {
         fprintf(out, "\n## %s\n\n    holdfast %s%s%s\n\n", c->name, c->name,
                 c->words[0] != '\0' ? " " : "", c->words);

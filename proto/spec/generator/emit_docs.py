@@ -2,6 +2,7 @@
 
 import re
 import textwrap
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -11,9 +12,13 @@ from .output import Output
 
 PAGE = "docs/protocol.md"
 WIDTH = 120
+FIELD_HEADING = ("field", "number", "type", "values", "meaning")
+COMMON_FROM = 8  # A row that so many requests have is shown only once.
+
+Row = tuple[object, ...]
 
 
-def table(heading: tuple[str, ...], rows: Iterable[tuple[object, ...]]) -> str:
+def table(heading: tuple[str, ...], rows: Iterable[Row]) -> str:
     lines = ["| " + " | ".join(str(cell).replace("|", "\\|") for cell in row) + " |" for row in (heading, *rows)]
     return "\n".join([lines[0], "|---" * len(heading) + "|", *lines[1:]])
 
@@ -40,25 +45,42 @@ def bounds(member: Member) -> str:
     return f"{low} to {high}{' pairs' if member.type == 'map' else ''}"
 
 
-def member_row(member: Member) -> tuple[object, ...]:
+def member_row(member: Member) -> Row:
     presence = "required" if member.required else f"default {member.default.value}" if member.default else ""
     values = "; ".join(part for part in (presence, bounds(member)) if part)
     return member.name, member.field.number, member.type, values, member.doc
 
 
-def record_blocks(record: Record, intro: str, shown: set[str]) -> list[str]:
+def common_rows(spec: Spec) -> list[Row]:
+    """Return the rows that many requests share, and at most one for each name."""
+    requests = (op.request for op in spec.operations if op.request)
+    counts = Counter(member_row(member) for request in requests for member in request.own if not member.log_only)
+    by_name: dict[object, Row] = {}
+    for row, count in counts.most_common():
+        if count >= COMMON_FROM:
+            by_name.setdefault(row[0], row)
+    return list(by_name.values())
+
+
+def record_blocks(record: Record, intro: str, shown: set[str], common: list[Row]) -> list[str]:
     """Return the table of a record, and of each nested record that the page has not shown yet."""
     shown.add(record.name)
-    heading = ("field", "number", "type", "values", "meaning")
-    blocks = [paragraph(record.intro or intro), f"<!-- record: op_{record.name} -->"]
     # Of the inherited members only `status` is shown, because the others have a table of their own.
-    members = record.own + record.inherited[:1]
-    blocks += [table(heading, map(member_row, members)), paragraph(record.remarks)]
+    rows = [member_row(member) for member in record.own + record.inherited[:1] if not member.log_only]
+    names = ", ".join(f"`{row[0]}`" for row in rows if row in common)
+    own_rows = [row for row in rows if row not in common]
+    marker = f"<!-- record: op_{record.name} -->"
+    blocks = [
+        paragraph(record.intro or intro),
+        f"{marker}\n[Common fields](#common-fields): {names}." if names else marker,
+        table(FIELD_HEADING, own_rows) if own_rows else "",
+        paragraph(record.remarks),
+    ]
     for member in record.own:
         if member.record and member.record.name not in shown:
             error = " (an entry that has failed also says [what went wrong](#what-went-wrong))"
             lead = f"{'Each of ' if member.type == 'maps' else ''}`{member.name}`"
-            blocks += record_blocks(member.record, f"{lead}{error if member.record.inherited else ''}:", shown)
+            blocks += record_blocks(member.record, f"{lead}{error if member.record.inherited else ''}:", shown, common)
     return blocks
 
 
@@ -104,16 +126,16 @@ def level_text(op: Operation, served: int) -> str:
     return text + "".join(f" `{member.name}` needs cluster level {member.level}." for member in late)
 
 
-def operation_blocks(op: Operation, shown: set[str], served: int) -> list[str]:
+def operation_blocks(op: Operation, shown: set[str], common: list[Row], served: int) -> list[str]:
     blocks = [f"### {op.name} ({op.number})", paragraph(op.doc), paragraph(facts(op) + level_text(op, served))]
     if op.request:
-        blocks += record_blocks(op.request, "Request:", shown)
+        blocks += record_blocks(op.request, "Request:", shown, common)
     else:
         blocks.append(f"<!-- see: {op.name.lower()} -->\nRequest: no fields.")
     if not op.reply:
         return [*blocks, "<!-- see: nothing -->\nResponse: no fields."]
     if not op.reply.section:
-        return blocks + record_blocks(op.reply, "Response:", shown)
+        return blocks + record_blocks(op.reply, "Response:", shown, common)
     title = op.reply.section.lower()
     note = f", {op.reply_note}" if op.reply_note else ""
     return [*blocks, f"<!-- see: op_{op.reply.name} -->\nResponse: [{title}](#{title.replace(' ', '-')}){note}."]
@@ -129,13 +151,15 @@ def emit(spec: Spec, root: Path) -> list[Output]:
     in_requests = {r.name for op in spec.operations if op.request for r in op.request.walk()}
     shown = {r.name for record in shared for r in record.walk()} - in_requests
     served = served_level(root)
-    operations = [block for op in spec.operations for block in operation_blocks(op, shown, served)]
+    common = common_rows(spec)
+    operations = [block for op in spec.operations for block in operation_blocks(op, shown, common, served)]
     shown = set(in_requests)
-    answers = [block for r in shared for block in (f"### {r.section}", *record_blocks(r, "", shown))]
+    answers = [block for r in shared for block in (f"### {r.section}", *record_blocks(r, "", shown, common))]
     statuses = ((s.number, s.name, s.category, s.doc) for s in spec.statuses)
     return [
         region("statuses", [table(("number", "name", "class", "meaning"), statuses)]),
-        region("error fields", record_blocks(spec.error, "", set())),
+        region("error fields", record_blocks(spec.error, "", set(), common)),
+        region("common fields", [table(FIELD_HEADING, common)]),
         region("operations", operations),
         region("shared responses", answers),
     ]

@@ -135,17 +135,59 @@ static uint32_t rows_of(const struct record *record)
     return record->count;
 }
 
+/* Whether the table of the common fields has exactly this field's row. */
+static bool is_common(const struct record *record, const struct field *f)
+{
+    const char *table = page_behind(&page, "### Common fields");
+    struct rows row;
+    const char *found;
+
+    rows_begin(&row);
+    print_row(record, f, row.file);
+    assert_int_equal(fclose(row.file), 0);
+    found = strstr(table, row.text);
+    free(row.text);
+    return found != NULL && found < strstr(table, "<!-- END common fields -->");
+}
+
 static void assert_record_documented(const struct record *record)
 {
     char line[128];
+    char common[256] = "";
+    const char *before = "[Common fields](#common-fields): ";
+    const char *named;
+    bool has_table = false;
     struct rows rows;
 
     rows_begin(&rows);
     for (uint32_t i = 0; i < rows_of(record); i++) {
-        print_row(record, &record->fields[i], rows.file);
+        const struct field *f = &record->fields[i];
+        size_t used = strlen(common);
+
+        if ((f->flags & FIELD_LOG_ONLY) != 0) {
+            continue;
+        }
+        if (is_common(record, f)) {
+            snprintf(common + used, sizeof common - used, "%s`%s`", before,
+                     field_name(f->number));
+            before = ", ";
+        } else {
+            print_row(record, f, rows.file);
+            has_table = true;
+        }
     }
     snprintf(line, sizeof line, "<!-- record: %s -->", record->name);
-    rows_check(&rows, line, "proto/spec");
+    named = page_behind(&page, line);
+    if (strcspn(named, ".\n") != strlen(common) ||
+        strncmp(named, common, strlen(common)) != 0) {
+        fail_msg("docs/protocol.md: the line behind %s must be: %s", line, common);
+    }
+    if (has_table) {
+        rows_check(&rows, line, "proto/spec");
+    } else {
+        assert_int_equal(fclose(rows.file), 0);
+        free(rows.text);
+    }
     for (uint32_t i = 0; i < record->count; i++) {
         if (record->fields[i].record != NULL) {
             assert_record_documented(record->fields[i].record);
@@ -153,8 +195,8 @@ static void assert_record_documented(const struct record *record)
     }
 }
 
-/* Every field of every request and answer stands in its table with number, type and
- * bounds, and no other does. */
+/* Every field that a client can send or get stands in its table, or in that of the
+ * common fields, with number, type and bounds. No other field does. */
 static void every_record_is_documented(void **state)
 {
     (void)state;
