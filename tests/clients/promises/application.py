@@ -27,7 +27,7 @@ KINDS = ("page", "record", "mail", "order", "row", "import", "news", "video")
 KINDS += ("poll", "payment", "refund", "invoice", "receipt", "copy")
 NEXT_STAGE = {"page": "record", "record": "mail", "payment": "receipt", "refund": "receipt", "invoice": "receipt"}
 POLL_ROUNDS = 3
-# A video's next run ends at once. A long job that meets more crashes may stop its queue: see "Known limits".
+# A video's next run ends at once. A long job that meets more crashes may stop its queue: see tests/known_faults.
 VIDEO_RUNS = 3
 INVOICE_LIMIT_MS = 7000  # The handler's calls wait for 10 s.
 # After these errors, a worker runs the job again without a failure.
