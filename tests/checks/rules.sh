@@ -2,7 +2,7 @@
 # Two tables name tests that exist:
 #
 # - the rules in tests/checks/rules.md;
-# - "Cases from elsewhere" in docs/test-reference.md: there a test carries the id of its case in its name (l05_...), and
+# - other queues' faults in tests/checks/cases.md: there a test carries the id of its case in its name (l05_...), and
 #   a case that does not apply says why after `none:`.
 #
 # A test is `program:function`: a function of tests/*/program.c that cmocka calls, or main. Ids are unique. A row
@@ -57,5 +57,5 @@ table()
 }
 
 table tests/checks/rules.md '# Every rule and the test that proves it' rule
-table docs/test-reference.md '## Cases from elsewhere' case
+table tests/checks/cases.md '# Cases from elsewhere' case
 exit $bad

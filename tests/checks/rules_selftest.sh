@@ -5,13 +5,12 @@ cd "$(dirname "$0")/../.."
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 rc=0
-cp -r docs tests "$folder/"
+cp -r tests "$folder/"
 for plant in 'Every | 99.1 | a rule | `test_lease:nothing` |' \
     'Cases | Z-99 | a case | `test_lease:extend_counts_from_the_call` |' \
     'Every | 99.1 | a rule | maybe |' 'Every | 1.1 | a rule twice | `test_model:main` |'; do
-    cp docs/test-reference.md "$folder/docs/"
-    cp tests/checks/rules.md "$folder/tests/checks/"
-    sed -i -E "/^##? ${plant%% *} /a ${plant#* }" "$folder/docs/test-reference.md" "$folder/tests/checks/rules.md"
+    cp tests/checks/{rules,cases}.md "$folder/tests/checks/"
+    sed -i -E "/^##? ${plant%% *} /a ${plant#* }" "$folder"/tests/checks/{rules,cases}.md
     if tests/checks/rules.sh "$folder" >/dev/null 2>&1; then
         echo "tests/checks/rules.sh accepts ${plant#* }" >&2
         rc=1
