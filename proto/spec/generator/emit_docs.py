@@ -122,8 +122,14 @@ def level_text(op: Operation, served: int) -> str:
     members = (member for record in op.request.walk() for member in record.own) if op.request else ()
     text = f" Needs cluster level {op.level}." if op.level > served else ""
     checked = (member for member in members if not member.log_only and not member.harmless_below)
-    late = (member for member in checked if member.level > max(served, op.level))
-    return text + "".join(f" `{member.name}` needs cluster level {member.level}." for member in late)
+    names_by_level: dict[int, list[str]] = {}
+    for member in checked:
+        if member.level > max(served, op.level):
+            names_by_level.setdefault(member.level, []).append(f"`{member.name}`")
+    for level, (*others, last) in names_by_level.items():
+        subject = f"{', '.join(others)} and {last} need" if others else f"{last} needs"
+        text += f" {subject} cluster level {level}."
+    return text
 
 
 def operation_blocks(op: Operation, shown: set[str], common: list[Row], served: int) -> list[str]:
