@@ -226,12 +226,12 @@ static void check_table(struct page *page, const char *heading,
     free(rows);
 }
 
-static void the_manual_has_the_tables_of_the_code(void **state)
+static void the_readme_has_the_tables_of_the_code(void **state)
 {
     struct page page;
 
     (void)state;
-    page_open(&page, HOLDFAST_SOURCE, "docs/architecture.md");
+    page_open(&page, HOLDFAST_SOURCE, "raftlog/node/README.md");
     check_table(&page, "| fact | value | may become |", write_moves);
     check_table(&page, "| a node may | in the phases | unless it is |", write_actions);
     page_close(&page);
@@ -247,7 +247,7 @@ int main(void)
         cmocka_unit_test(
             only_a_checked_member_votes_and_a_rolled_back_disk_confirms_nothing),
         cmocka_unit_test(a_node_without_a_driver_may_do_nothing_that_needs_one),
-        cmocka_unit_test(the_manual_has_the_tables_of_the_code),
+        cmocka_unit_test(the_readme_has_the_tables_of_the_code),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
