@@ -37,14 +37,19 @@ static bool is_cached(const struct preload_plan *p, struct slice name, uint32_t 
            requests_is_recent(&p->requests, c->epoch);
 }
 
-static void note_examined(struct examination *x, const struct queue *q, uint32_t op)
+static void note_name(struct examination *x, struct slice name, uint32_t op)
 {
-    const uint32_t hash = hash_of(slice_of(q->name, q->name_len), op);
+    const uint32_t hash = hash_of(name, op);
 
     if (x->reads.ticket == 0 && !x->plan->reads_disk) {
         x->plan->cached[hash % PLAN_CACHED_QUEUES] =
             (struct cached_queue){hash, x->plan->requests.epoch};
     }
+}
+
+static void note_examined(struct examination *x, const struct queue *q, uint32_t op)
+{
+    note_name(x, slice_of(q->name, q->name_len), op);
 }
 
 static struct preload_stream *stream_of(struct preload_plan *p, const struct queue *q)
@@ -292,6 +297,17 @@ static void examine_request(struct examination *x, const struct command *c)
     }
 }
 
+/* All redrives count as one queue without a name. */
+static void examine_redrives(struct examination *x, uint32_t limit)
+{
+    const struct slice name = slice_text("");
+
+    if (!is_cached(x->plan, name, OP_REDRIVE_START) &&
+        reads_of_redrives(&x->reads, limit)) {
+        note_name(x, name, OP_REDRIVE_START);
+    }
+}
+
 /* The queues share the limit in their order, so the later ones may not get their turn. */
 static void examine_fire(struct examination *x, const struct command *c)
 {
@@ -312,7 +328,7 @@ static void examine_fire(struct examination *x, const struct command *c)
             results_of_fire(&x->reads, limit);
         } else if (queues[i] == 0) {
             results_of_fire(&x->reads, limit);
-            reads_of_redrives(&x->reads, limit);
+            examine_redrives(x, limit);
         } else if (q != NULL &&
                    !is_cached(x->plan, slice_of(q->name, q->name_len), 0)) {
             const uint32_t met = reads_of_fire(&x->reads, q, limit);

@@ -254,7 +254,7 @@ static void walk_ranges(struct walk *w, const struct place_ranges *ranges)
     }
 }
 
-void reads_of_redrives(struct reads *r, uint32_t limit)
+bool reads_of_redrives(struct reads *r, uint32_t limit)
 {
     struct redrive_step step = {0};
     uint32_t due = 0;
@@ -270,19 +270,24 @@ void reads_of_redrives(struct reads *r, uint32_t limit)
         w.filtered = step.filtered;
         walk_ranges(&w, &step.ranges);
     }
+    return due > 0;
+}
+
+static void walk_keyed(struct walk *w, struct slice key, uint64_t first_id)
+{
+    uint8_t at[KEYED_BYTES_MAX];
+
+    key = keys_index_key(at, w->queue->number, key, first_id);
+    walk_index(w, TREE_KEY, key, key.len - 8, UINT64_MAX);
 }
 
 static void walk_named(struct walk *w, uint64_t id, struct slice key,
                        struct slice cursor)
 {
-    uint8_t at[KEYED_BYTES_MAX];
-
     if (key.len == 0) {
         walk_id(w, id);
     } else {
-        id = cursor.len >= 8 ? bytes_get_u64(cursor.data) : 0;
-        key = keys_index_key(at, w->queue->number, key, id + 1);
-        walk_index(w, TREE_KEY, key, key.len - 8, UINT64_MAX);
+        walk_keyed(w, key, (cursor.len >= 8 ? bytes_get_u64(cursor.data) : 0) + 1);
     }
 }
 

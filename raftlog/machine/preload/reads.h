@@ -43,7 +43,8 @@ void reads_of_settle(struct reads *r, const struct queue *q, struct slice receip
 /* Request what a FIRE will read in this queue. Returns about how much of the FIRE's `limit` the
  * queue will use. */
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit);
-void reads_of_redrives(struct reads *r, uint32_t limit);
+/* Returns false if no redrive is due. */
+bool reads_of_redrives(struct reads *r, uint32_t limit);
 /* For a search of the queue that holds this message. */
 void reads_of_holder(struct reads *r, uint64_t id);
 /* Request the records for any other operation that changes or shows stored messages of q. */
