@@ -161,6 +161,7 @@
  *      a cancel with `include_ready` covers every ready message
  *      all commands select the same messages by group (lease/group_select.h)
  *      a slot and a dead letter record the time of the last failure; the `failed` commands take `since`
+ *      the `failed` commands follow the index of keys for a `key`, in the order of the ids
  *      an index of due retries, and of ready messages that have left their group (lease/returned.h)
  *      a QUEUE_PURGE or a MODIFY with `tag`
  *      a retry takes its place by the time at which it is ready again (lease/requeue.h)

@@ -55,8 +55,10 @@ static const char *error_for(const struct model *m, const struct op_request *q,
 
         return takes_due ? msg->error : NULL;
     }
+    const bool by_key = m->level >= 11 && q->retrying_change.key.len > 0;
+
     return msg->queue == queue && model_standing(m, msg) == MODEL_RETRYING &&
-                   (by_id || msg->listed)
+                   (by_id || by_key || msg->listed)
                ? msg->error
                : NULL;
 }
@@ -311,8 +313,11 @@ struct spot {
     int64_t parts[4];
 };
 
-static struct spot spot_of(const struct model_message *msg, int queue)
+static struct spot spot_of(const struct model_message *msg, int queue, bool by_key)
 {
+    if (by_key) {
+        return (struct spot){{msg->queue != queue, 0, 0, (int64_t)msg->id}};
+    }
     bool timed = msg->state == MESSAGE_LEASED || msg->state == MESSAGE_SCHEDULED;
     bool plain = msg->state == MESSAGE_READY && msg->group == 0;
     int phase = msg->queue == queue && msg->state != MESSAGE_READY ? 0
@@ -399,18 +404,20 @@ static struct model_message *next_selected(struct model *m, const struct op_requ
                                            int queue, const struct op_failed_retry *op,
                                            uint64_t floor_id, struct spot *at)
 {
+    const bool by_key = m->level >= 11 && op->key.len > 0;
     struct model_message *next = NULL;
 
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
         if (is_selected(m, op, msg, error_for(m, q, false, queue, msg)) &&
-            msg->arrival < floor_id && precedes(*at, spot_of(msg, queue)) &&
-            (next == NULL || precedes(spot_of(msg, queue), spot_of(next, queue)))) {
+            msg->arrival < floor_id && precedes(*at, spot_of(msg, queue, by_key)) &&
+            (next == NULL ||
+             precedes(spot_of(msg, queue, by_key), spot_of(next, queue, by_key)))) {
             next = msg;
         }
     }
-    *at = next != NULL ? spot_of(next, queue) : *at;
+    *at = next != NULL ? spot_of(next, queue, by_key) : *at;
     return next;
 }
 

@@ -75,9 +75,10 @@ struct held_read {
 
 static void wait_for_turn(struct dispatch *d, struct request *r);
 
-static bool may_answer_now(const struct dispatch *d, const struct dispatch_session *s)
+static bool may_answer_now(const struct dispatch *d, const struct dispatch_session *s,
+                           const struct op_request *request)
 {
-    return s->stale_reads || raftlog_surely_leads(d->log);
+    return (s->stale_reads && !selection_continues(request)) || raftlog_surely_leads(d->log);
 }
 
 void read_hold(struct request *r)
@@ -124,7 +125,7 @@ static void hold_read(struct dispatch *d, struct dispatch_session *s,
     if (wait != NULL) {
         held->wait = *wait;
         add_cold_read(d, &held->request);
-    } else if (may_answer_now(d, s)) {
+    } else if (may_answer_now(d, s, request)) {
         wait_for_turn(d, &held->request);
     } else {
         read_hold(&held->request);
@@ -141,8 +142,12 @@ void read_answer(struct dispatch *d, struct dispatch_session *s,
         hold_read(d, s, request, &wait, start_ns);
         return;
     }
-    if (!may_answer_now(d, s) || request->op == OP_GRANT_DEPENDENTS) {
+    if (!may_answer_now(d, s, request) || request->op == OP_GRANT_DEPENDENTS) {
         hold_read(d, s, request, NULL, start_ns);
+        return;
+    }
+    if (selection_continues(request)) {
+        selection_step(d, s, request, fields, start_ns);
         return;
     }
     read_state(d, s, request, &reply);
@@ -216,6 +221,19 @@ static int search_on(struct dispatch *d, struct held_read *held,
     return HF_OK;
 }
 
+/* The step gets a new request if it is logged, so the held one ends here. */
+static void take_held_step(struct dispatch *d, struct held_read *held,
+                           const struct op_request *request)
+{
+    struct request *r = &held->request;
+
+    end_doubt(r);
+    request_unlink(r);
+    d->audit = r->audit;
+    selection_step(d, r->session, request, slice_of(held->fields, held->fields_len), r->start_ns);
+    free(held);
+}
+
 static void answer_held(struct dispatch *d, struct held_read *held)
 {
     struct request *r = &held->request;
@@ -229,6 +247,12 @@ static void answer_held(struct dispatch *d, struct held_read *held)
     arena_reset(&d->arena);
     rc = op_decode_fields(slice_of(held->fields, held->fields_len), r->op, &d->arena,
                           &request, &error);
+    request.id = r->id;
+    request.op = r->op;
+    if (rc == HF_OK && selection_continues(&request)) {
+        take_held_step(d, held, &request);
+        return;
+    }
     if (rc == HF_OK && r->op == OP_GRANT_DEPENDENTS) {
         rc = search_on(d, held, &request, &done);
     }
@@ -238,8 +262,6 @@ static void answer_held(struct dispatch *d, struct held_read *held)
     }
     search = held->search;
     if (rc == HF_OK) {
-        request.id = r->id;
-        request.op = r->op;
         read_or_take(d, r->session, &request, search, &reply);
     } else {
         reply_refuse(d, &reply, rc); /* out of memory */

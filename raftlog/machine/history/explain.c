@@ -330,8 +330,9 @@ static void find_crasher(struct explaining *x)
         }
     }
     /* Without a cursor, the walk cannot be rejected. */
-    (void)failed_walk_open(&retries, x->m, x->q, FAILED_RETRYING, (struct slice){0},
-                           x->arena, &ignored);
+    (void)failed_walk_open(&retries, x->m, x->q, FAILED_RETRYING,
+                           (struct failed_filter){0}, (struct slice){0}, x->arena,
+                           &ignored);
     for (retries.budget = CRASHER_SEARCHED; failed_walk_next(&retries, &retry);
          failed_walk_pass(&retries)) {
         note_crasher(x, retry.id, &retry.slot);

@@ -22,7 +22,8 @@
 #define CRASH_NAME      "lease_expired: the job crashed its worker"
 
 /* For dead letters, the first phase is in the queue itself, and the next five are in its
- * dead-letter queue. Then come the queue's waiting retries, and its ready messages. */
+ * dead-letter queue. Then come the queue's waiting retries, and its ready messages. A walk for one
+ * key has only the last two phases, one for each queue. */
 static const struct phase {
     enum message_state state;
     uint32_t bit;
@@ -38,10 +39,13 @@ static const struct phase {
     {MESSAGE_SCHEDULED, 0, LANE_SCHEDULED, DUE_KEY_BYTES},
     {MESSAGE_READY, 0, 0, READY_KEY_BYTES},
     {MESSAGE_READY, GROUPED_BIT, 0, GROUPED_KEY_BYTES},
+    {.key_len = sizeof(uint64_t)},
+    {.key_len = sizeof(uint64_t)},
 };
 
 #define PHASES         (sizeof phases / sizeof phases[0])
 #define PHASE_RETRYING 6U
+#define PHASE_KEYED    9U
 
 /* The name of an error below LEVEL_ERROR_NAMES. */
 static struct slice line_of(const struct machine *m, struct slice error, bool masked,
@@ -209,16 +213,27 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
 
 static struct queue *holder_of(const struct failed_walk *w)
 {
-    return w->phase == 0 || w->phase >= PHASE_RETRYING ? w->q : w->dead_letter_queue;
+    return w->phase == 0 || (w->phase >= PHASE_RETRYING && w->phase <= PHASE_KEYED)
+               ? w->q
+               : w->dead_letter_queue;
+}
+
+static bool can_follow_keys(const struct failed_walk *w)
+{
+    return w->filter.key.len > 0 && w->m->level >= LEVEL_FAILED_BY_KEY;
 }
 
 static bool has_phase(const struct failed_walk *w, uint8_t phase)
 {
+    if (phase >= PHASE_KEYED) {
+        return can_follow_keys(w) && phase < PHASES &&
+               (phase == PHASE_KEYED || w->dead_letter_queue != NULL);
+    }
     if (w->set == FAILED_RETRYING) {
         return phase == PHASE_RETRYING;
     }
     if (w->set == FAILED_RETRYING_OR_READY) {
-        return phase >= PHASE_RETRYING && phase < PHASES;
+        return phase >= PHASE_RETRYING;
     }
     return phase == 0 || (phase < PHASE_RETRYING && w->dead_letter_queue != NULL);
 }
@@ -226,18 +241,29 @@ static bool has_phase(const struct failed_walk *w, uint8_t phase)
 static void begin_phase(struct failed_walk *w, uint8_t phase)
 {
     w->phase = has_phase(w, phase) ? phase : (uint8_t)PHASES;
-    if (w->phase < PHASES) {
-        memset(w->key, 0, sizeof w->key);
+    if (w->phase >= PHASES) {
+        return;
+    }
+    memset(w->key, 0, sizeof w->key);
+    w->key_len = phases[phase].key_len;
+    if (phase < PHASE_KEYED) {
         bytes_put_u32(w->key, holder_of(w)->number | phases[phase].bit);
         w->key[4] = phases[phase].lane;
-        w->key_len = phases[phase].key_len;
     }
+}
+
+/* A walk that began below LEVEL_FAILED_BY_KEY ends with the places, although it has a key. */
+static void end_phase(struct failed_walk *w)
+{
+    begin_phase(w, w->phase + 1U == PHASE_KEYED ? (uint8_t)PHASES
+                                                : (uint8_t)(w->phase + 1));
 }
 
 static bool is_in_phase(const struct failed_walk *w, struct slice key)
 {
     return key.len == w->key_len &&
-           memcmp(key.data, w->key, phases[w->phase].lane != 0 ? 5 : 4) == 0;
+           (w->phase >= PHASE_KEYED ||
+            memcmp(key.data, w->key, phases[w->phase].lane != 0 ? 5 : 4) == 0);
 }
 
 static uint32_t target_number(const struct failed_walk *w)
@@ -265,7 +291,8 @@ static bool resume(struct failed_walk *w, struct slice cursor)
 
 /* False: the cursor is not from such a walk. */
 static bool begin_walk(struct failed_walk *w, struct machine *m, struct queue *q,
-                       enum failed_set set, struct slice cursor)
+                       enum failed_set set, struct failed_filter filter,
+                       struct slice cursor)
 {
     const bool dead = set == FAILED_DEAD;
 
@@ -273,17 +300,22 @@ static bool begin_walk(struct failed_walk *w, struct machine *m, struct queue *q
         (struct failed_walk){.m = m,
                              .q = q,
                              .set = set,
+                             .filter = filter,
                              .dead_letter_queue = dead ? dead_letter_queue(m, q) : NULL,
                              .began = dead ? m->next_id : (uint64_t)m->now_ms};
-    begin_phase(w, dead ? 0 : PHASE_RETRYING);
+    if (can_follow_keys(w)) {
+        begin_phase(w, PHASE_KEYED);
+    } else {
+        begin_phase(w, dead ? 0 : PHASE_RETRYING);
+    }
     return cursor.len == 0 || resume(w, cursor);
 }
 
 int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
-                     enum failed_set set, struct slice cursor, struct arena *arena,
-                     struct op_error *error)
+                     enum failed_set set, struct failed_filter filter,
+                     struct slice cursor, struct arena *arena, struct op_error *error)
 {
-    if (!begin_walk(w, m, q, set, cursor)) {
+    if (!begin_walk(w, m, q, set, filter, cursor)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                       "this cursor is not for the %s: start again without it",
                       set == FAILED_DEAD
@@ -295,24 +327,29 @@ int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
 }
 
 void failed_ranges(struct machine *m, struct queue *q, enum failed_set set,
-                   struct slice cursor, struct place_ranges *out)
+                   struct failed_filter filter, struct slice cursor,
+                   struct failed_ranges *out)
 {
     uint8_t room[RETRYING_KEY_BYTES];
     struct failed_walk w;
 
-    if (!begin_walk(&w, m, q, set, cursor)) {
+    if (!begin_walk(&w, m, q, set, filter, cursor)) {
         return;
     }
-    for (; w.phase < PHASES; begin_phase(&w, (uint8_t)(w.phase + 1))) {
+    for (; w.phase < PHASES; end_phase(&w)) {
         const struct slice from = slice_of(w.key, w.key_len);
 
-        if (w.phase == PHASE_RETRYING) {
-            place_ranges_add(out, q, TREE_RETRYING, retrying_key_of_due(room, from));
+        if (w.phase >= PHASE_KEYED) {
+            out->keyed[out->keyed_count++] =
+                (struct failed_keyed_range){holder_of(&w), bytes_get_u64(w.key)};
+        } else if (w.phase == PHASE_RETRYING) {
+            place_ranges_add(&out->places, q, TREE_RETRYING,
+                             retrying_key_of_due(room, from));
         } else if (w.phase > PHASE_RETRYING) {
-            returned_add_range(q, RETURNED_RETRIES, from, out);
+            returned_add_range(q, RETURNED_RETRIES, from, &out->places);
         } else {
-            place_ranges_add(out, holder_of(&w), place_tree(phases[w.phase].state),
-                             from);
+            place_ranges_add(&out->places, holder_of(&w),
+                             place_tree(phases[w.phase].state), from);
         }
     }
 }
@@ -345,33 +382,64 @@ static bool failed_before(const struct failed_walk *w, const struct failed *f)
                                  : (uint64_t)f->slot.since_ms <= w->began;
 }
 
+/* What a walk finds at its position. */
+enum visit { VISIT_END_OF_PHASE, VISIT_NOTHING, VISIT_MESSAGE };
+
+static void spend(struct failed_walk *w, uint32_t cost)
+{
+    w->budget -= MIN(cost, w->budget);
+}
+
+static enum visit visit_place(struct failed_walk *w, struct failed *out)
+{
+    const struct phase *phase = &phases[w->phase];
+    struct slice key;
+    struct slice value;
+
+    if (!seek(w, &key, &value) || !is_in_phase(w, key) ||
+        !place_slot(w->m, value, &out->slot)) {
+        return VISIT_END_OF_PHASE;
+    }
+    spend(w, 1 + value.len / BYTES_PER_VISIT);
+    memcpy(w->key, key.data, key.len);
+    out->id = bytes_get_u64(key.data + key.len - 8);
+    out->place =
+        (struct place){.state = phase->state,
+                       .due_ms = phase->lane != 0 ? bytes_get_i64(key.data + 5) : 0};
+    return place_is_purged(out->holder, out->id, &out->slot) ? VISIT_NOTHING
+                                                             : VISIT_MESSAGE;
+}
+
+static enum visit visit_key(struct failed_walk *w, struct failed *out)
+{
+    out->id = MAX(bytes_get_u64(w->key), 1) - 1;
+    if (!keys_next(w->m, out->holder->number, w->filter.key, &out->id)) {
+        return VISIT_END_OF_PHASE;
+    }
+    spend(w, 1);
+    bytes_put_u64(w->key, out->id);
+    if (!place_find(w->m, out->holder, out->id, &out->slot, &out->place)) {
+        return VISIT_NOTHING;
+    }
+    spend(w, out->slot.error_len / BYTES_PER_VISIT);
+    return VISIT_MESSAGE;
+}
+
 bool failed_walk_next(struct failed_walk *w, struct failed *out)
 {
     while (w->phase < PHASES && w->budget > 0) {
-        const struct phase *phase = &phases[w->phase];
-        struct slice key;
-        struct slice value;
-        uint32_t cost;
+        enum visit visit;
 
-        if (!seek(w, &key, &value) || !is_in_phase(w, key) ||
-            !place_slot(w->m, value, &out->slot)) {
-            begin_phase(w, (uint8_t)(w->phase + 1));
-            continue;
-        }
-        cost = 1 + value.len / BYTES_PER_VISIT;
-        w->budget -= cost < w->budget ? cost : w->budget;
-        memcpy(w->key, key.data, key.len);
         out->holder = holder_of(w);
-        out->id = bytes_get_u64(key.data + key.len - 8);
-        out->place = (struct place){
-            .state = phase->state,
-            .due_ms = phase->lane != 0 ? bytes_get_i64(key.data + 5) : 0};
-        if (!place_is_purged(out->holder, out->id, &out->slot) &&
-            failed_before(w, out) && recognise(w->m, w->q, w->set, out) &&
-            passes(w, out)) {
+        visit = w->phase >= PHASE_KEYED ? visit_key(w, out) : visit_place(w, out);
+        if (visit == VISIT_END_OF_PHASE) {
+            end_phase(w);
+        } else if (visit == VISIT_MESSAGE && failed_before(w, out) &&
+                   recognise(w->m, w->q, w->set, out) && passes(w, out)) {
             return true;
+        } else {
+            failed_walk_pass(w);
         }
-        failed_walk_pass(w);
     }
     return false;
 }

@@ -8,8 +8,10 @@
  * (retrying.h). They are listed and selected by their errors just as dead letters are. A retry
  * that is due has left that index, and is found through that of returned.h.
  *
+ * A walk for one key follows the index of keys (keys.h) in the two queues, in the order of the ids.
+ *
  * Cursor: u8 phase, u32 number of the dead-letter queue (0 = none), u64 `began` of the walk, then
- * the key of the next entry. */
+ * the key of the next entry, or in a walk for one key the next u64 id. */
 #ifndef HF_RAFTLOG_FAILED_H
 #define HF_RAFTLOG_FAILED_H
 
@@ -22,6 +24,8 @@
 #define LEVEL_ERROR_NAMES 10U
 /* A name has all lines of the exception, and a part of an error is not searched in its trace. */
 #define LEVEL_FULL_ERROR_NAMES 11U
+/* A selection by key follows the index of keys. */
+#define LEVEL_FAILED_BY_KEY 11U
 
 struct failed {
     /* The queue in which the message is now: the queue itself, or its dead-letter queue. */
@@ -87,8 +91,8 @@ struct slice failed_error_name(const struct machine *m, const struct failed *f,
 /* Begin a walk, or continue one at `cursor`. Returns HF_E_INVALID_ARGUMENT if the cursor is not
  * from a walk of this queue. */
 int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
-                     enum failed_set set, struct slice cursor, struct arena *arena,
-                     struct op_error *error);
+                     enum failed_set set, struct failed_filter filter,
+                     struct slice cursor, struct arena *arena, struct op_error *error);
 /* The next message, with the cursor of its place's tree on it. It is returned again until
  * failed_walk_pass is called. False: the walk has ended, or its budget is spent. */
 bool failed_walk_next(struct failed_walk *w, struct failed *out);
@@ -98,9 +102,19 @@ bool failed_walk_has_ended(const struct failed_walk *w);
 bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
                         struct slice *out);
 
-/* List the index ranges that a walk from this cursor will read, so that they can be preloaded. */
+/* The index ranges that a walk will read, so that they can be preloaded. */
+struct failed_ranges {
+    struct place_ranges places;
+    uint32_t keyed_count;
+    struct failed_keyed_range {
+        const struct queue *queue;
+        uint64_t next_id; /* The messages with the filter's key, from this one on. */
+    } keyed[2];
+};
+
 void failed_ranges(struct machine *m, struct queue *q, enum failed_set set,
-                   struct slice cursor, struct place_ranges *out);
+                   struct failed_filter filter, struct slice cursor,
+                   struct failed_ranges *out);
 
 /* Find a message of this set by its id, and leave the cursor of its index on it. */
 bool failed_find(struct machine *m, struct queue *q, enum failed_set set,

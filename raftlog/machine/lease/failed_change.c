@@ -193,7 +193,7 @@ static int open_walk(struct machine *m, const struct selection *s,
         (void)refuse_queue(arena, error, s->queue);
         return HF_E_QUEUE_NOT_FOUND;
     }
-    return failed_walk_open(w, m, q, s->set, s->cursor, arena, error);
+    return failed_walk_open(w, m, q, s->set, s->filter, s->cursor, arena, error);
 }
 
 static void change_all(struct machine *m, const struct selection *s, change_fn *change,
@@ -218,7 +218,6 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
     if (s->count > 0) {
         return;
     }
-    w.filter = s->filter;
     w.budget = STEP(FAILED_CHANGES);
     while (failed_walk_next(&w, &f)) {
         /* Deleting a large body costs one more unit for each 64 KiB. */

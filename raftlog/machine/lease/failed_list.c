@@ -175,10 +175,10 @@ static void list(struct machine *m, const struct op_failed_list *op,
                             LIMIT_LIST);
         return;
     }
-    if (failed_walk_open(&w, m, q, set, op->cursor, arena, &reply->error) != HF_OK) {
+    if (failed_walk_open(&w, m, q, set, FAILED_FILTER_OF(op), op->cursor, arena,
+                         &reply->error) != HF_OK) {
         return;
     }
-    w.filter = FAILED_FILTER_OF(op);
     w.budget = failed_list_visits(w.filter);
     rc = op->by_error ? count_errors(&w, op, arena, out)
                       : list_messages(&w, op->limit, arena, out, &reply->error);

@@ -5,6 +5,7 @@
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/machine/lease/retrying.h"
@@ -300,20 +301,31 @@ static void walk_modify(struct reads *r, const struct queue *q, struct op_modify
     walk_named(&w, op.id.low, op.key, op.cursor);
 }
 
+static void walk_selection(struct walk *w, struct queue *q, enum failed_set set,
+                           struct failed_filter filter, struct slice cursor)
+{
+    struct failed_ranges ranges = {0};
+
+    failed_ranges(w->reads->m, q, set, filter, cursor, &ranges);
+    for (uint32_t i = 0; i < ranges.keyed_count; i++) {
+        w->queue = ranges.keyed[i].queue;
+        walk_keyed(w, filter.key, ranges.keyed[i].next_id);
+    }
+    walk_ranges(w, &ranges.places);
+}
+
 static void walk_failed(struct walk *w, struct queue *q,
                         const struct op_failed_entry *entries, uint32_t count,
-                        struct slice cursor)
+                        struct failed_filter filter, struct slice cursor)
 {
-    struct place_ranges ranges = {0};
+    const struct queue *holder = dead_letter_queue(w->reads->m, q);
 
-    failed_ranges(w->reads->m, q, FAILED_DEAD, cursor, &ranges);
-    for (uint32_t i = 0; i < count && ranges.count > 0; i++) {
-        /* The last range is in the dead-letter queue, if there is one. */
-        w->queue = ranges.items[ranges.count - 1].queue;
+    w->queue = holder != NULL ? holder : q;
+    for (uint32_t i = 0; i < count; i++) {
         walk_id(w, entries[i].id.low);
     }
     if (count == 0) {
-        walk_ranges(w, &ranges);
+        walk_selection(w, q, FAILED_DEAD, filter, cursor);
     }
 }
 
@@ -400,16 +412,6 @@ static void walk_reclaim(struct walk *w, const struct op_reclaim *op)
     }
 }
 
-static void walk_retries(struct walk *w, struct queue *q, bool include_ready,
-                         struct slice cursor)
-{
-    struct place_ranges ranges = {0};
-
-    failed_ranges(w->reads->m, q, failed_retrying_set(w->reads->m, include_ready),
-                  cursor, &ranges);
-    walk_ranges(w, &ranges);
-}
-
 static void walk_retrying_change(struct walk *w, struct queue *q,
                                  const struct op_retrying_change *op)
 {
@@ -418,7 +420,8 @@ static void walk_retrying_change(struct walk *w, struct queue *q,
         walk_id(w, op->entries[i].id.low);
     }
     if (op->count == 0) {
-        walk_retries(w, q, op->include_ready, op->cursor);
+        walk_selection(w, q, failed_retrying_set(w->reads->m, op->include_ready),
+                       FAILED_FILTER_OF(op), op->cursor);
     }
 }
 
@@ -543,17 +546,18 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         break;
     case OP_FAILED_RETRY:
         walk_failed(&w, q, op->failed_retry.entries, op->failed_retry.count,
-                    op->failed_retry.cursor);
+                    FAILED_FILTER_OF(&op->failed_retry), op->failed_retry.cursor);
         break;
     case OP_FAILED_DELETE:
         w.kind = WALK_REMOVE;
         walk_failed(&w, q, op->failed_delete.entries, op->failed_delete.count,
-                    op->failed_delete.cursor);
+                    FAILED_FILTER_OF(&op->failed_delete), op->failed_delete.cursor);
         break;
     case OP_FAILED_LIST:
         w = failed_page_of(r, q, FAILED_FILTER_OF(&op->failed_list),
                            op->failed_list.by_error, op->failed_list.limit);
-        failed_ranges(r->m, q, FAILED_DEAD, op->failed_list.cursor, &ranges);
+        walk_selection(&w, q, FAILED_DEAD, FAILED_FILTER_OF(&op->failed_list),
+                       op->failed_list.cursor);
         break;
     case OP_PEEK:
         /* One more is read, because the cursor names the last message of the previous page. */
@@ -579,7 +583,9 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
     case OP_RETRYING_LIST:
         w = failed_page_of(r, q, FAILED_FILTER_OF(&op->retrying_list),
                            op->retrying_list.by_error, op->retrying_list.limit);
-        walk_retries(&w, q, op->retrying_list.include_ready, op->retrying_list.cursor);
+        walk_selection(&w, q,
+                       failed_retrying_set(r->m, op->retrying_list.include_ready),
+                       FAILED_FILTER_OF(&op->retrying_list), op->retrying_list.cursor);
         break;
     case OP_RETRYING_CHANGE:
         walk_retrying_change(&w, q, &op->retrying_change);

@@ -47,9 +47,8 @@ static void report_failed(struct machine *m, struct queue *q, enum failed_set se
             report_one(m, set, &f);
         }
     }
-    if (op->count == 0 &&
-        failed_walk_open(&w, m, q, set, op->cursor, &m->arena, &ignored) == HF_OK) {
-        w.filter = FAILED_FILTER_OF(op);
+    if (op->count == 0 && failed_walk_open(&w, m, q, set, FAILED_FILTER_OF(op),
+                                           op->cursor, &m->arena, &ignored) == HF_OK) {
         for (w.budget = STEP(FAILED_CHANGES); failed_walk_next(&w, &f);
              failed_walk_pass(&w)) {
             report_one(m, set, &f);

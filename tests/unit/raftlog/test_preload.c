@@ -471,6 +471,15 @@ static void a_retry_of_dead_letters_is_preloaded(void **state)
                        &q.failed_retry.cursor);
 }
 
+static void a_retry_of_dead_letters_by_key_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_FAILED_RETRY,
+                           .failed_retry = {.queue = Q0, .key = slice_text("all")}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_REJECT), &q,
+                       &q.failed_retry.cursor);
+}
+
 static void a_deletion_of_parked_messages_is_preloaded(void **state)
 {
     struct op_request q = {.op = OP_FAILED_DELETE,
@@ -610,6 +619,7 @@ int main(void)
         T(a_replay_is_preloaded),
         T(a_list_of_dead_letters_is_preloaded),
         T(a_retry_of_dead_letters_is_preloaded),
+        T(a_retry_of_dead_letters_by_key_is_preloaded),
         T(a_deletion_of_parked_messages_is_preloaded),
         T(the_expiry_of_acked_messages_is_preloaded),
         T(a_cached_queue_is_examined_only_now_and_then),
