@@ -356,6 +356,7 @@
     X(DEAD, 499, "dead", "uint") \
     X(DEAD_HELD, 500, "dead_held", "uint") \
     X(FORMER_DEAD_LETTER, 530, "former_dead_letter", "text") \
+    X(RECURRING, 531, "recurring", "uint") \
     X(SEEN_TIME, 540, "seen_time", "int") \
     X(BACKOFF, 550, "backoff", "bool") \
     X(LAST_TRY, 551, "last_try", "bool") \

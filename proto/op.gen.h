@@ -2315,6 +2315,7 @@ struct op_queue_info {
     /* a queue that holds dead letters of this one, but is no longer its
      * `dead_letter` */
     struct slice former_dead_letter;
+    uint64_t recurring; /* number of its recurring rules */
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
@@ -3053,7 +3054,8 @@ struct op_error_count {
 };
 
 struct op_failed_list_reply {
-    /* parked ones first; `queue` tells where each is; 0..LIMIT_LIST */
+    /* parked ones first, and by id with `key`; `queue` tells where each is;
+     * 0..LIMIT_LIST */
     struct op_message *messages;
     uint32_t count;
     /* with `by_error`: the errors that this request found, the most frequent first;

@@ -4651,6 +4651,9 @@ static const struct field op_queue_info_fields[] = {
      .offset = offsetof(struct op_queue_info, former_dead_letter),
      .high = LIMIT_FRAME_BYTES,
      .meaning = "a queue that holds dead letters of this one, but is no longer its `dead_letter`"},
+    {.number = FIELD_RECURRING, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_queue_info, recurring),
+     .meaning = "number of its recurring rules"},
 };
 
 static uint64_t op_queue_info_present(const void *base)
@@ -4699,7 +4702,8 @@ static uint64_t op_queue_info_present(const void *base)
            (uint64_t)(r->stuck_bundles != 0) << 38 |
            (uint64_t)(r->lag != 0) << 39 |
            (uint64_t)(r->may_rest) << 40 |
-           (uint64_t)(r->former_dead_letter.data != NULL) << 41;
+           (uint64_t)(r->former_dead_letter.data != NULL) << 41 |
+           (uint64_t)(r->recurring != 0) << 42;
 }
 
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);
@@ -6970,7 +6974,7 @@ static const struct field op_failed_list_reply_fields[] = {
      .offset = offsetof(struct op_failed_list_reply, messages),
      .offset_more = offsetof(struct op_failed_list_reply, count), .high = LIMIT_LIST,
      .record = &op_message_record,
-     .meaning = "parked ones first; `queue` tells where each is"},
+     .meaning = "parked ones first, and by id with `key`; `queue` tells where each is"},
     {.number = FIELD_ERRORS, .kind = KIND_RECORDS,
      .offset = offsetof(struct op_failed_list_reply, errors),
      .offset_more = offsetof(struct op_failed_list_reply, error_count),

@@ -72,6 +72,7 @@ struct change {
     int rank;         /* the order within the step */
     size_t number;    /* the order within the rank */
     json_t *requests; /* [[operation, fields], ...] */
+    bool is_made;
 };
 
 struct definitions;
@@ -80,9 +81,14 @@ struct definitions;
 typedef bool (*definitions_ask_fn)(struct definitions *d,
                                    const struct op_request *request,
                                    struct op_buffer *reply);
+/* Send independent requests without waiting in between, and give the outcome of each. */
+typedef void (*definitions_ask_all_fn)(struct definitions *d,
+                                       const struct op_request *requests,
+                                       struct hf_error *outcomes, size_t count);
 
 struct definitions {
     definitions_ask_fn ask;
+    definitions_ask_all_fn ask_all; /* NULL: changes are made one at a time */
     void *ctx;
     struct arena arena;
     json_t *kept; /* owns what is borrowed until the end */
@@ -93,7 +99,7 @@ struct definitions {
     const char *user;           /* the caller, or NULL if it may do everything */
     json_t *grants;             /* of that user */
     json_t *have[KINDS];
-    json_t *counts;         /* by queue: its numbers of messages */
+    json_t *counts;         /* by queue: its numbers of messages and rules */
     json_t *held;           /* by topic: its timers and undecided messages */
     json_t *gateway_topics; /* those to which a queue of the gateway subscribes */
     json_t *may_rest;       /* by topic, then by queue: consumer groups that may rest */
@@ -159,7 +165,10 @@ char *definitions_export(struct definitions *d, size_t flags);
 bool definitions_prepare(struct definitions *d, FILE *in);
 /* Send the requests of a change. It may add warnings. A user's dependents become problems, even if
  * the change is made: the file has then failed, but the remaining changes should be made too. */
-bool change_make(struct definitions *d, const struct change *c);
+bool change_make(struct definitions *d, struct change *c);
+/* Make the change with the index *next, and perhaps some that follow, and advance *next past them.
+ * False: not all of them are made, and d->error is that of the first. */
+bool changes_make(struct definitions *d, size_t *next);
 
 /* ---- objects and messages (definitions.c) ---- */
 

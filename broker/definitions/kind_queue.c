@@ -83,12 +83,13 @@ static bool add_queue(struct definitions *d, json_t *item, void *ctx)
         note_may_rest(d, name);
     }
     json_object_set_new(d->counts, name,
-                        json_pack("{s:I, s:I}", "all",
+                        json_pack("{s:I, s:I, s:I}", "all",
                                   count_of(item, "ready") + count_of(item, "leased") +
                                       count_of(item, "scheduled") +
                                       count_of(item, "parked") +
                                       count_of(item, "acked"),
-                                  "finished", count_of(item, "finished")));
+                                  "finished", count_of(item, "finished"), "recurring",
+                                  count_of(item, "recurring")));
     return true;
 }
 

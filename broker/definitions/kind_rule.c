@@ -195,6 +195,15 @@ static bool fetch_of_queue(struct definitions *d, const char *queue)
     return ok || d->error.status == HF_E_QUEUE_NOT_FOUND; /* deleted meanwhile */
 }
 
+/* Below level 11, the leader may be a node that does not report the number. */
+static bool may_have_rules(const struct definitions *d, const char *queue)
+{
+    const json_t *counts = json_object_get(d->counts, queue);
+
+    return d->level < 11 ||
+           json_integer_value(json_object_get(counts, "recurring")) > 0;
+}
+
 /* This takes a call for each queue, so it skips the queues whose rules do not matter. */
 static bool fetch_rules(struct definitions *d)
 {
@@ -213,7 +222,7 @@ static bool fetch_rules(struct definitions *d)
     {
         if (((covered && definitions_in_prefix(d, name)) ||
              json_object_get(named, name) != NULL) &&
-            !fetch_of_queue(d, name)) {
+            may_have_rules(d, name) && !fetch_of_queue(d, name)) {
             return false;
         }
     }

@@ -4,6 +4,7 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_lockout.h"
+#include "proto/check.h"
 #include "proto/client/client.h"
 
 #include <errno.h>
@@ -47,6 +48,36 @@ static bool ask(struct definitions *d, const struct op_request *request,
     return true;
 }
 
+static void on_outcome(struct client_call *call, const struct hf_error *error,
+                       const struct op_reply *reply, struct client_answer *kept)
+{
+    (void)reply;
+    (void)kept;
+    *(struct hf_error *)call->ctx = *error;
+}
+
+static void ask_all(struct definitions *d, const struct op_request *requests,
+                    struct hf_error *outcomes, size_t count)
+{
+    struct hf_client *client = tool_client(d->ctx);
+
+    for (size_t i = 0; i < count; i++) {
+        struct client_call *call = client_call_new(requests[i].op);
+
+        if (call == NULL) {
+            (void)client_out_of_memory(&outcomes[i]);
+            continue;
+        }
+        call->request = requests[i];
+        call->done = on_outcome;
+        call->ctx = &outcomes[i];
+        client_begin(client, call);
+    }
+    while (hf_pending(client) > 0) {
+        CHECK(hf_poll(client, NULL, 0, -1) == HF_OK);
+    }
+}
+
 static void *allocate_or_exit(size_t bytes)
 {
     void *memory = malloc(bytes);
@@ -62,6 +93,7 @@ static void begin(struct definitions *d, struct tool *t)
 {
     json_set_alloc_funcs(allocate_or_exit, free);
     definitions_init(d, ask, t);
+    d->ask_all = ask_all;
 }
 
 /* ---- the fields that differ ---- */
@@ -181,7 +213,7 @@ static void print_summary(const struct definitions *d, size_t done, bool dry_run
     }
 }
 
-static void print_json(struct definitions *d, size_t applied, bool dry_run)
+static void print_json(struct definitions *d, bool dry_run)
 {
     static const char *const actions[] = {"create", "update", "delete"};
     json_t *changes = json_array();
@@ -193,7 +225,7 @@ static void print_json(struct definitions *d, size_t applied, bool dry_run)
             changes,
             json_pack("{s:s, s:s, s:s?, s:o, s:b}", "action", actions[action_of(c)],
                       "kind", c->object.kind->name, "name", c->object.id, "fields",
-                      differences(d, c), "applied", i < applied));
+                      differences(d, c), "applied", c->is_made));
     }
     tool_print(json_pack("{s:b, s:o, s:O, s:O}", "dry_run", dry_run, "changes", changes,
                          "unlisted", d->unlisted, "warnings", d->warnings));
@@ -237,9 +269,19 @@ static void print_warnings(const struct definitions *d, size_t *printed)
 
 /* ---- applying ---- */
 
+static const struct object *first_left(const struct definitions *d)
+{
+    const struct change *c = d->changes;
+
+    while (c->is_made) {
+        c++;
+    }
+    return &c->object;
+}
+
 static int report_failure(struct definitions *d, size_t done)
 {
-    const struct object *o = &d->changes[done].object;
+    const struct object *o = first_left(d);
     unsigned line = o->entry != NULL ? source_line(&d->source, o->entry, NULL) : 0;
     int rc;
 
@@ -272,17 +314,27 @@ static int carry_out(struct tool *t, struct definitions *d)
     bool dry_run = check || tool_flag(t, "dry-run") != NULL;
     size_t warnings = 0;
     size_t done = 0;
+    bool goes_on = true;
 
     print_warnings(d, &warnings);
-    while (done < d->change_count && (dry_run || change_make(d, &d->changes[done]))) {
-        print_warnings(d, &warnings);
-        if (!t->json) {
-            print_change(d, &d->changes[done]);
+    for (size_t next = 0; goes_on && next < d->change_count;) {
+        const struct change *c = &d->changes[next];
+
+        if (dry_run) {
+            next++;
+        } else {
+            goes_on = changes_make(d, &next);
         }
-        done++;
+        print_warnings(d, &warnings);
+        for (; c < d->changes + next; c++) {
+            done += dry_run || c->is_made;
+            if (!t->json && (dry_run || c->is_made)) {
+                print_change(d, c);
+            }
+        }
     }
     if (t->json) {
-        print_json(d, dry_run ? 0 : done, dry_run);
+        print_json(d, dry_run);
     } else if (done == d->change_count) {
         print_summary(d, done, dry_run);
     }

@@ -371,6 +371,7 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
         return false;
     }
     read_figures(m, q, now_ms, false, info);
+    info->recurring = q->rules;
     const struct queue *former = dead_count_former_holder(m, q);
 
     if (former != NULL) {

@@ -257,6 +257,7 @@ if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
                          "${CMAKE_BINARY_DIR}/holdfastd_buggy;${CMAKE_BINARY_DIR}/power_cut")
 endif()
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py)
+add_cluster_test(bulk_costs ${CMAKE_SOURCE_DIR}/tests/cluster/bulk_costs.py)
 add_cluster_test(losses ${CMAKE_SOURCE_DIR}/tests/cluster/losses.py unsanitized)
 # A sanitizer does not run beside libfaketime.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")

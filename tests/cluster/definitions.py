@@ -292,6 +292,20 @@ class Apply(Case):
         tool("queue delete other")
         self.assertEqual(self.settles(file, token=token), ["create queue shop/b", "create queue shop/c"])
 
+    def test_a_failure_within_a_batch_is_reported_with_all_that_was_made(self):
+        tool("queue create other")
+        tool("policy set other,shop/q45 --max-queues 1")
+        token = tenant("shop", "shop/* manage")
+        file = {"queues": [queue(f"shop/q{number:02}") for number in range(100)]}
+        done = apply(file, code=1, token=token)
+        made = [one["name"] for one in json.loads(export("shop/"))["queues"]]
+        self.assertEqual(done.stdout.splitlines(), [f"+ queue {name}" for name in made])
+        self.assertIn("shop/q46", made)
+        self.assertNotIn("shop/q99", made)
+        self.assertRegex(done.stderr, rf"\(queue shop/q45\).*allows 1 .*\n.*stopped after {len(made)} of 100")
+        tool("queue delete other")
+        self.assertEqual(len(self.settles(file, token=token)), 100 - len(made))
+
 
 class Prune(Case):
     def test_nothing_is_deleted_without_the_flag(self):

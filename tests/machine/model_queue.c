@@ -467,12 +467,19 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
     uint64_t acked;
     uint64_t bytes;
     uint64_t retrying = 0;
+    uint64_t recurring = 0;
 
     for (uint32_t i = 0; i < m->count; i++) {
         const struct model_message *msg = &m->messages[i];
 
         retrying += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
                     msg->listed && (msg->is_old_retry || model_last_attempt_failed(m, msg));
+    }
+    for (uint32_t i = 0; i < m->recur_count; i++) {
+        recurring += m->recurs[i].queue == queue;
+    }
+    if (info->recurring != recurring) {
+        return model_differ(m, "%s shows the wrong number of recurring rules", q->name);
     }
     if ((info->frozen_at != 0) != q->frozen) {
         return model_differ(m, "%s is wrongly shown as frozen, or as not frozen", q->name);

@@ -7667,6 +7667,8 @@ type QueueInfo struct {
 	MayRest bool
 	// FormerDeadLetter: a queue that holds dead letters of this one, but is no longer its dead_letter.
 	FormerDeadLetter string
+	// Recurring: number of its recurring rules.
+	Recurring uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -7839,6 +7841,10 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 530)
 		e.text(r.FormerDeadLetter)
 	}
+	if r.Recurring != 0 {
+		e.field(&m, 531)
+		e.uint(r.Recurring)
+	}
 	e.endRecord(m)
 }
 
@@ -7929,6 +7935,8 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.MayRest = d.bool()
 		case 530:
 			r.FormerDeadLetter = d.text()
+		case 531:
+			r.Recurring = d.uint()
 		default:
 			d.skip()
 		}
@@ -11949,7 +11957,7 @@ func (r *ErrorCount) decode(d *decoder) {
 
 // FailedListReply is the protocol's record failed_list_reply.
 type FailedListReply struct {
-	// Messages: parked ones first; queue tells where each is.
+	// Messages: parked ones first, and by id with key; queue tells where each is.
 	Messages []Message
 	// Errors: with by_error: the errors that this request found, the most frequent first.
 	Errors []ErrorCount

@@ -1986,6 +1986,8 @@ export interface QueueInfo {
   mayRest: boolean;
   /** a queue that holds dead letters of this one, but is no longer its `dead_letter` */
   formerDeadLetter: string;
+  /** number of its recurring rules */
+  recurring: number;
 }
 
 export interface QueueListReply {
@@ -2959,7 +2961,7 @@ export interface ErrorCount {
 }
 
 export interface FailedListReply {
-  /** parked ones first; `queue` tells where each is */
+  /** parked ones first, and by id with `key`; `queue` tells where each is */
   messages: Message[];
   /** with `by_error`: the errors that this request found, the most frequent first */
   errors: ErrorCount[];

@@ -1408,6 +1408,7 @@ const queueInfoRecord = {
   lag: { number: 954, type: "uint" },
   mayRest: { number: 955, type: "bool" },
   formerDeadLetter: { number: 530, type: "text" },
+  recurring: { number: 531, type: "uint" },
   [BLANK]: () => ({
     attributes: {},
     name: "",
@@ -1451,6 +1452,7 @@ const queueInfoRecord = {
     lag: 0,
     mayRest: false,
     formerDeadLetter: "",
+    recurring: 0,
   }),
 };
 

@@ -477,6 +477,7 @@ class Field:
     DEAD: Final = 499
     DEAD_HELD: Final = 500
     FORMER_DEAD_LETTER: Final = 530
+    RECURRING: Final = 531
     SEEN_TIME: Final = 540
     BACKOFF: Final = 550
     LAST_TRY: Final = 551

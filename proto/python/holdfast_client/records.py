@@ -1204,6 +1204,8 @@ class QueueInfo:
     """it is a consumer group that leaves its topic's subscribers while it is absent"""
     former_dead_letter: str
     """a queue that holds dead letters of this one, but is no longer its `dead_letter`"""
+    recurring: int
+    """number of its recurring rules"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1250,6 +1252,7 @@ class QueueInfo:
             lag=fields.get(954, 0),
             may_rest=fields.get(955, False),
             former_dead_letter=fields.get(530, ""),
+            recurring=fields.get(531, 0),
         )
 
 
@@ -2920,7 +2923,7 @@ class ErrorCount:
 @dataclass(slots=True, kw_only=True)
 class FailedListReply:
     messages: list[Message]
-    """parked ones first; `queue` tells where each is"""
+    """parked ones first, and by id with `key`; `queue` tells where each is"""
     errors: list[ErrorCount]
     """with `by_error`: the errors that this request found, the most frequent first"""
     cursor: bytes

@@ -86,7 +86,7 @@ static void make_changes(struct job *job, struct definitions *d)
     json_int_t changed = 0; /* Only queues, by a new policy. */
 
     for (size_t i = 0; i < d->change_count; i++) {
-        const struct change *change = &d->changes[i];
+        struct change *change = &d->changes[i];
         const struct object *o = &change->object;
         json_int_t count =
             json_integer_value(json_object_get(created, o->kind->section));

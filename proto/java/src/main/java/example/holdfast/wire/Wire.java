@@ -8990,12 +8990,18 @@ public final class Wire {
         public String formerDeadLetter() { return formerDeadLetter == null ? "" : formerDeadLetter; }
         public QueueInfo formerDeadLetter(String value) { formerDeadLetter = value; return this; }
 
+        Long recurring;
+        /** Number of its recurring rules. */
+        public long recurring() { return recurring == null ? 0 : recurring; }
+        public QueueInfo recurring(long value) { recurring = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
-                frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest, formerDeadLetter});
+                frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest, formerDeadLetter,
+                recurring});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -9038,6 +9044,7 @@ public final class Wire {
             out.unsigned(954, lag);
             out.bool(955, mayRest);
             out.text(530, formerDeadLetter);
+            out.unsigned(531, recurring);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9084,6 +9091,7 @@ public final class Wire {
                 case 954 -> lag = in.unsigned();
                 case 955 -> mayRest = in.bool();
                 case 530 -> formerDeadLetter = in.text();
+                case 531 -> recurring = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -12362,7 +12370,7 @@ public final class Wire {
     /** The protocol's record failed_list_reply. */
     public static final class FailedListReply extends Fields {
         List<Message> messages;
-        /** Parked ones first; queue tells where each is. */
+        /** Parked ones first, and by id with key; queue tells where each is. */
         public List<Message> messages() { return messages == null ? List.of() : messages; }
         public FailedListReply messages(List<Message> value) { messages = value; return this; }
 
