@@ -52,3 +52,10 @@ int tool_report_skipped(struct tool *t, uint64_t skipped)
                  t->command->name, skipped);
     return TOOL_REFUSED;
 }
+
+uint32_t tool_known_level(const struct hf_client *client)
+{
+    const struct finder *f = &client->finder;
+
+    return f->leader >= 0 ? f->nodes[f->leader].link.level : 0;
+}

@@ -15,6 +15,9 @@ int tool_try(struct hf_client *client, const struct op_request *request,
              client_convert_fn convert, struct client_answer **answer,
              struct hf_error *error);
 
+/* The cluster's level, as its leader has last reported it to this client; 0 without a leader. */
+uint32_t tool_known_level(const struct hf_client *client);
+
 /* The whole response about queues->items[which], with the statistics that have no function. */
 const struct op_queue_info *tool_queue_info(const struct hf_queues *queues,
                                             size_t which);

@@ -1,8 +1,12 @@
 /* tool_topic.c: topic create, delete, label, list, show, subscribe, unsubscribe. */
+#include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
 #include "proto/limits.h"
+#include "raftlog/rules/filter.h"
+#include "raftlog/rules/filter_doubt.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -54,6 +58,24 @@ int tool_topic_delete(struct tool *t)
     return done(t, "deleted");
 }
 
+/* At level 10, the cluster accepts filters that would match nothing. */
+static void warn_of_filters(const char *filter, const char *where)
+{
+    const char *doubt = filter != NULL ? filter_doubt(filter) : NULL;
+    struct op_error error = {0};
+    struct arena arena;
+
+    if (doubt != NULL) {
+        format_print(stderr, "warning: --filter '%s': %s\n", filter, doubt);
+    }
+    arena_init(&arena, LIMIT_FRAME_BYTES);
+    if (where != NULL && filter_check_bare_words(&arena, slice_text(where), &error) != HF_OK) {
+        format_print(stderr, "warning: --where: %.*s\n", (int)error.message.len,
+                     (const char *)error.message.data);
+    }
+    arena_done(&arena);
+}
+
 int tool_topic_subscribe(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
@@ -67,6 +89,10 @@ int tool_topic_subscribe(struct tool *t)
                                 tool_flag(t, "where"), tool_flag(t, "fallback") != NULL,
                                 tool_change_flags(t), &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
+    }
+    if (tool_known_level(client) == 10) {
+        warn_of_filters(tool_flag(t, "filter"), tool_flag(t, "where"));
+        return done(t, existed ? "subscribed, its filters are replaced" : "subscribed");
     }
     return done(t, existed ? "subscribed, the filters that you named are replaced" : "subscribed");
 }

@@ -71,6 +71,12 @@ says()
     grep -qE "$1" <<<"$output" || { echo "gateway: ${*:2} does not say '$1': $output" >&2; exit 1; }
 }
 
+# The node of level 10 accepts a filter that matches nothing, so the CLI warns.
+"$new" topic create doubtful
+says "warning: --filter" "$BASH" -c '"$@" 2>&1' - "$new" topic subscribe doubtful q --filter 'order.*'
+says "warning: --where" "$BASH" -c '"$@" 2>&1' - "$new" topic subscribe doubtful q --where 'region = eu'
+says "its filters are replaced" "$new" topic subscribe doubtful q
+
 # A consumed message, in a history that takes a search more than one step.
 "$new" topic create orders
 "$new" group create orders mail
