@@ -410,6 +410,7 @@
     X(MISSING, 742, "missing", "uint") \
     X(GROUPS, 780, "groups", "maps") \
     X(ON_DEPENDENTS, 800, "on_dependents", "uint") \
+    X(NEWEST_FIRST, 820, "newest_first", "bool") \
     X(CHECKPOINT, 840, "checkpoint", "bytes") \
     X(PAUSE_GROUP, 841, "pause_group", "bool") \
     X(MAX_FAILURES, 842, "max_failures", "uint") \

@@ -1928,6 +1928,9 @@ struct op_topic_search {
     struct slice cursor;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
+    /* begin with the newest timer, and then with the newest routed message; a leader
+     * of release 0.9.0 ignores this */
+    bool newest_first;
 };
 
 struct op_frozen_list {

@@ -3578,6 +3578,9 @@ static const struct field op_topic_search_fields[] = {
     {.number = FIELD_LIMIT, .kind = KIND_U32,
      .offset = offsetof(struct op_topic_search, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+    {.number = FIELD_NEWEST_FIRST, .kind = KIND_BOOL, .flags = FIELD_HARMLESS_BELOW,
+     .offset = offsetof(struct op_topic_search, newest_first), .high = 1,
+     .meaning = "begin with the newest timer, and then with the newest routed message; a leader of release 0.9.0 ignores this"},
 };
 
 static uint64_t op_topic_search_present(const void *base)
@@ -3592,7 +3595,8 @@ static uint64_t op_topic_search_present(const void *base)
            (uint64_t)(r->from.set) << 4 |
            (uint64_t)(r->to.set) << 5 |
            (uint64_t)(r->cursor.data != NULL) << 6 |
-           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 7;
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 7 |
+           (uint64_t)(r->newest_first) << 8;
 }
 
 static const struct field op_frozen_list_fields[] = {

@@ -1149,7 +1149,8 @@ const struct tool_command tool_commands[] = {
     {"topic rollback", "TOPIC ID", 2, 2, "discard a prepared message",
      "Repeating the command within five minutes also succeeds.", NULL, tool_topic_rollback},
     {"topic search", "TOPIC [ID]", 1, 2, "list or find messages in a topic's history",
-     "Shows the oldest first, whether or not they were consumed. ID is the one that the "
+     "Shows the newest first, whether or not they were consumed; a list with --from, but "
+     "without ID or --key, goes forwards from that time. ID is the one that the "
      "producer got. With ID or --key, it also finds timers, prints whole bodies, and exits "
      "with 1 if there is no such message. A search visits each message, so give --from "
      "if the history is large. You can interrupt it at any time.",

@@ -448,8 +448,8 @@ static int refuse_choices(const struct tool *t, const struct choices *c,
 
 int tool_group_resend(struct tool *t)
 {
-    struct op_topic_search op = {.topic = slice_text(t->words[0]),
-                                 .limit = CHOICES_MAX};
+    struct op_topic_search op = {
+        .topic = slice_text(t->words[0]), .limit = CHOICES_MAX, .newest_first = true};
     struct tool_search_end end = {0};
     struct choices choices = {0};
     struct group g = {0};

@@ -189,6 +189,7 @@ int tool_topic_search(struct tool *t)
         op.queue = slice_text(queue);
     }
     l.shows_bodies = op.key.data != NULL || op.producer_id.data != NULL;
+    op.newest_first = l.shows_bodies || !op.from.set;
     op.limit = l.left < LIMIT_LIST ? (uint32_t)l.left + 1 : LIMIT_LIST;
     const int rc = tool_search(t, op, list_one, &l, &end);
 

@@ -153,6 +153,27 @@ bool acked_oldest(struct machine *m, const struct queue *q, int64_t from_ms,
     return place_slot(m, value, slot);
 }
 
+bool acked_list_ids(struct machine *m, const struct queue *q, uint64_t from_id,
+                    uint64_t until_id, uint64_t *ids, uint32_t capacity, uint32_t *count)
+{
+    uint8_t from[12];
+    struct slice key;
+    struct slice value;
+    bool more = store_seek(m->store, TREE_ACKED_AT, look_key(from, q->number, from_id),
+                           &key, &value);
+
+    *count = 0;
+    while (more && key.len == sizeof from && bytes_get_u32(key.data) == q->number &&
+           bytes_get_u64(key.data + 4) < until_id) {
+        if (*count == capacity) {
+            return false;
+        }
+        ids[(*count)++] = bytes_get_u64(key.data + 4);
+        more = store_next(m->store, TREE_ACKED_AT, &key, &value);
+    }
+    return true;
+}
+
 /* Out of both trees; the cursor is on the entry. One that was purged is in no count. */
 static bool leave(struct machine *m, struct queue *q, uint64_t id,
                   const struct slot *slot)

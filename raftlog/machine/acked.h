@@ -43,6 +43,10 @@ bool acked_find(struct machine *m, const struct queue *q, uint64_t id, struct sl
 /* The oldest from this time and id on; the cursor is on it. */
 bool acked_oldest(struct machine *m, const struct queue *q, int64_t from_ms,
                   uint64_t from_id, int64_t *acked_ms, uint64_t *id, struct slot *slot);
+/* List the ids from `from_id` up to, but not including, `until_id`, in ascending order. Returns false
+ * if there are more than `capacity`. */
+bool acked_list_ids(struct machine *m, const struct queue *q, uint64_t from_id,
+                    uint64_t until_id, uint64_t *ids, uint32_t capacity, uint32_t *count);
 /* Remove what is over its time or beyond the space. */
 void acked_sweep(struct machine *m, struct queue *q, uint32_t *budget);
 /* Keep the bound of LANE_CHORE below the next removal. */

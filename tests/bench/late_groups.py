@@ -6,7 +6,7 @@ usage: HOLDFAST_BUILD=build tests/bench/late_groups.py absent [GROUPS] | late [M
 
 absent   the bytes and the CPU time of sends to a topic with one group, without and with 2,000 absent groups
 late     a new group consumes a history of a million messages, while another queue is probed
-search   `holdfast topic search` looks for the last of a million messages, while another queue is probed. It runs on a
+search   `holdfast topic search` looks for the first of a million messages, while another queue is probed. It runs on a
          terminal, and is interrupted once
 tags     ten groups with one tag each consume 20,000 messages of 200 bytes: the growth of the store, and the CPU time.
          With `rocketmq`, the same messages go to a real RocketMQ, whose store does not depend on its groups.
@@ -148,15 +148,15 @@ def measure_search(total: int) -> None:
     for at in range(0, total, BATCH):
         messages = ((b"%0200d" % n, {"UNIQ_KEY": f"7F{n:030X}", "KEYS": f"order-{n}"}) for n in range(at, at + BATCH))
         assert producer.produce("kept", remoting.batch(messages), m="true").code == 0
-    last = at + BATCH - 1
+    first = 0
 
     def search(*words: str) -> None:
-        assert f"{last:0200d}" in cli("topic", "search", "kept", *words)
+        assert f"{first:0200d}" in cli("topic", "search", "kept", *words)
 
     interrupt_search("topic", "search", "kept", "--key", "absent")
     probe_during("no search", lambda: time.sleep(5))
-    probe_during("3 searches by key", lambda: [search("--key", f"order-{last}") for _ in range(3)])
-    probe_during("3 searches by id", lambda: [search(f"7F{last:030X}") for _ in range(3)])
+    probe_during("3 searches by key", lambda: [search("--key", f"order-{first}") for _ in range(3)])
+    probe_during("3 searches by id", lambda: [search(f"7F{first:030X}") for _ in range(3)])
 
 
 def send_tagged(server: str) -> None:

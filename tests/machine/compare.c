@@ -283,18 +283,30 @@ static bool compare_held(struct episode *e, int topic, bool prepared)
            episode_fail(e, "held messages");
 }
 
+static void reverse_messages(struct op_receive_reply *all)
+{
+    for (uint32_t i = 0; i < all->count / 2; i++) {
+        const struct op_message first = all->messages[i];
+
+        all->messages[i] = all->messages[all->count - 1 - i];
+        all->messages[all->count - 1 - i] = first;
+    }
+}
+
 static bool compare_history(struct episode *e, int topic)
 {
     const struct model_topic *t = &e->model.topics[topic];
     struct op_request request = {.op = OP_TOPIC_SEARCH,
                                  .topic_search = {.topic = slice_text(model_topic_names[topic]),
                                                   .limit = 1 + (uint32_t)below(e, 50)}};
+    const bool newest_first = request.topic_search.limit % 2 == 0;
     struct pages *p = pages_begin(e, t->kept_count);
     struct op_reply page;
 
     if (t->history == 0 || t->frozen) {
         return true;
     }
+    request.topic_search.newest_first = newest_first;
     do {
         struct op_reply found = {.op = OP_TOPIC_SEARCH};
 
@@ -305,6 +317,9 @@ static bool compare_history(struct episode *e, int topic)
                                              .cursor = found.topic_search.cursor}};
         request.topic_search.cursor = page.receive.cursor;
     } while (pages_add(p, &page));
+    if (newest_first) {
+        reverse_messages(&p->all.receive);
+    }
     return (model_same_status(&e->model, p->all.error.status, HF_OK) &&
             model_history_check(&e->model, t, &p->all.receive)) ||
            episode_fail(e, "history");

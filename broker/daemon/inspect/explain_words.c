@@ -537,6 +537,12 @@ static void say_in_topic(struct words *w)
 {
     const struct explanation *e = w->e;
 
+    if (e->search.older != OLDER_NONE) {
+        say(w, e->search.older == OLDER_FOUND ? "Several messages match"
+                                              : "Several messages may match");
+        say_text(w, ", and this is the newest. 'holdfast topic search ",
+                 e->search.topic, "' finds the others. ");
+    }
     say_text(w, "The topic ", e->search.topic, "");
     if (e->reason == EXPLAIN_TOPIC_TIMER) {
         say_time(w, " holds the message as a timer, and routes it to its groups at ",

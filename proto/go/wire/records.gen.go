@@ -5874,6 +5874,9 @@ type TopicSearchRequest struct {
 	Cursor []byte
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
+	// NewestFirst: begin with the newest timer, and then with the newest routed message; a leader of release 0.9.0
+	// ignores this.
+	NewestFirst bool
 }
 
 func (r *TopicSearchRequest) encode(e *encoder) {
@@ -5908,6 +5911,10 @@ func (r *TopicSearchRequest) encode(e *encoder) {
 		e.field(&m, 31)
 		e.uint(uint64(r.Limit))
 	}
+	if r.NewestFirst {
+		e.field(&m, 820)
+		e.bool(r.NewestFirst)
+	}
 	e.endRecord(m)
 }
 
@@ -5930,6 +5937,8 @@ func (r *TopicSearchRequest) decode(d *decoder) {
 			r.Cursor = d.bytes()
 		case 31:
 			r.Limit = uint32(d.uint())
+		case 820:
+			r.NewestFirst = d.bool()
 		default:
 			d.skip()
 		}

@@ -1498,6 +1498,8 @@ export interface TopicSearchInput {
   cursor?: Uint8Array;
   /** maximum number of results */
   limit?: number | bigint;
+  /** begin with the newest timer, and then with the newest routed message; a leader of release 0.9.0 ignores this */
+  newestFirst?: boolean;
 }
 
 export interface FrozenListInput {

@@ -991,6 +991,7 @@ const topicSearchRecord = {
   to: { number: 44, type: "time" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
+  newestFirst: { number: 820, type: "bool" },
 };
 
 /** @type {Table} */

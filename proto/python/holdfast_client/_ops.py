@@ -2294,6 +2294,7 @@ def topic_search(
     to: datetime | None = None,
     cursor: bytes | None = None,
     limit: int | None = None,
+    newest_first: bool | None = None,
 ) -> Plan[records.TopicSearchReply]:
     """List or find the messages in a topic's history. They are ordered by the time at which the topic routed them,
     which is their `acked_at`. With `key` or `producer_id`, the topic's timers that match come first, in the state
@@ -2314,6 +2315,8 @@ def topic_search(
         fields[30] = cursor
     if limit is not None:
         fields[31] = limit
+    if newest_first is not None:
+        fields[820] = newest_first
     return records.TopicSearchReply.decode((yield Request(Op.TOPIC_SEARCH, fields)).fields)
 
 

@@ -531,6 +531,7 @@ class Field:
     MISSING: Final = 742
     GROUPS: Final = 780
     ON_DEPENDENTS: Final = 800
+    NEWEST_FIRST: Final = 820
     CHECKPOINT: Final = 840
     PAUSE_GROUP: Final = 841
     MAX_FAILURES: Final = 842

@@ -22,6 +22,7 @@
 #include "raftlog/machine/routing/backfill_copy.h"
 #include "raftlog/machine/routing/search.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/rules/rocketmq_note.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/standing.h"
 
@@ -518,6 +519,18 @@ static bool explain_found(struct explaining *x, const struct op_explain *op,
     return true;
 }
 
+/* Use the rest of the step to look for another match. An id is expected to have none. */
+static enum explain_older find_older(struct search *s, const struct op_explain *op)
+{
+    const bool is_id = op->has_id || rocketmq_note_is_id(op->key);
+    const enum search_result result = search_next(s);
+
+    if (result == SEARCH_FOUND) {
+        return OLDER_FOUND;
+    }
+    return result == SEARCH_PAUSED && !is_id ? OLDER_POSSIBLE : OLDER_NONE;
+}
+
 /* Take a step of the search for a message that the indexes do not know. False: the cursor is not
  * valid. */
 static bool explain_by_search(struct explaining *x, const struct op_explain *op)
@@ -539,6 +552,8 @@ static bool explain_by_search(struct explaining *x, const struct op_explain *op)
     if (result == SEARCH_PAUSED) {
         out->cursor = search_cursor(&s, x->arena);
         x->out_of_memory |= out->cursor.data == NULL;
+    } else if (result == SEARCH_FOUND && s.position == SEARCH_HISTORY) {
+        out->older = find_older(&s, op);
     }
     out->visited = s.visited;
     out->topic = backfill_whole_topic(x->m, x->q);

@@ -73,6 +73,8 @@ struct explain_search {
     int64_t
         history_since_ms; /* When its oldest message was routed; 0 if it is empty. */
     int64_t routed_ms;    /* When the message that was found there was routed. */
+    /* Whether the history has an older message that matches too. */
+    enum explain_older { OLDER_NONE, OLDER_POSSIBLE, OLDER_FOUND } older;
 };
 
 struct explanation {

@@ -454,6 +454,22 @@ static void walk_held(struct reads *r, const struct queue *q,
     }
 }
 
+/* A preload cannot go backwards, so the few pages of ids that a step needs are read on the loop. */
+static void walk_history_backwards(struct walk *w, const struct search *s)
+{
+    struct history_walk kept;
+    uint64_t id;
+
+    if (!search_open_walk(s, &kept)) {
+        return;
+    }
+    w->queue = kept.history;
+    while (w->messages < w->needed_messages && w->bytes < w->needed_bytes &&
+           history_walk_next(&kept, &id)) {
+        walk_kept(w, id);
+    }
+}
+
 /* A search that wants every message ends with its page. */
 static void walk_search(struct reads *r, const struct search *s, uint32_t limit)
 {
@@ -470,6 +486,7 @@ static void walk_search(struct reads *r, const struct search *s, uint32_t limit)
     }
     search_ranges(s, &ranges);
     walk_ranges(&w, &ranges);
+    walk_history_backwards(&w, s);
 }
 
 static void walk_topic_search(struct reads *r, const struct op_topic_search *op)

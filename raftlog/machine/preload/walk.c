@@ -401,6 +401,17 @@ void walk_id(struct walk *w, uint64_t id)
     load_message(w, id, &slot);
 }
 
+void walk_kept(struct walk *w, uint64_t id)
+{
+    const struct slot slot = {.flags = SLOT_COPY,
+                              .bytes =
+                                  (uint32_t)(w->queue->acked_bytes / w->queue->acked)};
+
+    (void)load_payload(w, id, &slot, depth_of(w));
+    w->bytes += w->kind == WALK_SHOW ? slot.bytes : 0;
+    w->messages++;
+}
+
 void walk_lease(struct walk *w, uint64_t id, int64_t deadline_ms)
 {
     struct slice value;

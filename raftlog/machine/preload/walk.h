@@ -61,6 +61,8 @@ void walk_index(struct walk *w, enum store_tree tree, struct slice from,
 void walk_groups(struct walk *w, enum store_tree tree, struct slice prefix);
 /* Request the records of one message, of which only the id is known. */
 void walk_id(struct walk *w, uint64_t id);
+/* The same for a message of a topic's history whose fields a search reads. */
+void walk_kept(struct walk *w, uint64_t id);
 void walk_lease(struct walk *w, uint64_t id, int64_t deadline_ms);
 
 #endif

@@ -104,6 +104,17 @@ static bool is_empty(const struct search_part *part)
     return counts[part->state] == 0;
 }
 
+static bool is_backwards(const struct search *s, uint32_t position)
+{
+    return s->newest_first && (position == SEARCH_TIMERS || position == SEARCH_HISTORY);
+}
+
+/* The id below which a part that is searched backwards goes on, or begins. */
+static uint64_t end_of(const struct search *s, uint32_t position)
+{
+    return position == s->position && s->has_next ? s->below : s->m->next_id;
+}
+
 /* The key at which a part goes on, or begins. */
 static struct slice start_of(const struct search *s, uint32_t position,
                              uint8_t room[GROUPED_KEY_BYTES])
@@ -127,11 +138,23 @@ void search_ranges(const struct search *s, struct place_ranges *out)
     for (uint32_t at = MAX(s->position, SEARCH_TIMERS + 1);
          at < SEARCH_PARTS && out->count < sizeof out->items / sizeof *out->items;
          at++) {
-        if (!is_empty(&s->parts[at])) {
+        if (!is_empty(&s->parts[at]) && !is_backwards(s, at)) {
             place_ranges_add(out, s->parts[at].queue, index_of(&s->parts[at]).tree,
                              start_of(s, at, room));
         }
     }
+}
+
+bool search_open_walk(const struct search *s, struct history_walk *walk)
+{
+    const struct search_part *part = &s->parts[SEARCH_HISTORY];
+
+    if (!s->newest_first || is_empty(part)) {
+        return false;
+    }
+    history_walk_open(walk, s->m, part->queue, s->from_ms, s->to_ms,
+                      end_of(s, SEARCH_HISTORY));
+    return true;
 }
 
 int64_t search_history_since_ms(struct search *s)
@@ -149,6 +172,12 @@ int64_t search_history_since_ms(struct search *s)
 
 /* ---- cursors ---- */
 
+/* How many bytes of a cursor say where its part goes on. */
+static uint32_t place_bytes(const struct search *s)
+{
+    return is_backwards(s, s->position) ? sizeof s->below : sizeof s->next - 4;
+}
+
 /* start_of replaces the prefix, so no cursor leads into another queue. */
 static bool read_cursor(struct search *s, struct slice cursor)
 {
@@ -156,8 +185,10 @@ static bool read_cursor(struct search *s, struct slice cursor)
         return true;
     }
     s->position = cursor.data[0];
-    s->has_next = cursor.len == 1 + sizeof s->next - 4;
-    if (s->has_next) {
+    s->has_next = cursor.len == 1 + place_bytes(s);
+    if (s->has_next && is_backwards(s, s->position)) {
+        s->below = bytes_get_u64(cursor.data + 1);
+    } else if (s->has_next) {
         memcpy(s->next + 4, cursor.data + 1, cursor.len - 1);
     }
     return s->position < SEARCH_PARTS && (s->has_next || cursor.len == 1);
@@ -165,28 +196,37 @@ static bool read_cursor(struct search *s, struct slice cursor)
 
 struct slice search_cursor(const struct search *s, struct arena *arena)
 {
-    const uint32_t len = s->has_next ? 1 + sizeof s->next - 4 : 1;
+    const uint32_t len = s->has_next ? 1 + place_bytes(s) : 1;
     uint8_t *cursor = arena_get(arena, len);
 
     if (cursor == NULL) {
         return (struct slice){0};
     }
     cursor[0] = (uint8_t)s->position;
-    memcpy(cursor + 1, s->next + 4, len - 1);
+    if (s->has_next && is_backwards(s, s->position)) {
+        bytes_put_u64(cursor + 1, s->below);
+    } else {
+        memcpy(cursor + 1, s->next + 4, len - 1);
+    }
     return slice_of(cursor, len);
 }
 
-/* The part goes on at this id, in the key that `next` has. */
+/* The part goes on between this id and the one before it. Forwards, that is in the key that `next` has. */
 static void go_on_at(struct search *s, uint64_t id)
 {
-    bytes_put_u64(s->next + index_of(&s->parts[s->position]).key_len - 8, id);
+    if (is_backwards(s, s->position)) {
+        s->below = id;
+    } else {
+        bytes_put_u64(s->next + index_of(&s->parts[s->position]).key_len - 8, id);
+    }
     s->has_next = true;
 }
 
 void search_take_back(struct search *s)
 {
-    go_on_at(s, s->id);
+    go_on_at(s, is_backwards(s, s->position) ? s->id + 1 : s->id);
     s->is_on_index = false;
+    s->is_walking = false;
 }
 
 /* ---- what is wanted ---- */
@@ -208,6 +248,7 @@ bool search_open_topic(struct search *s, struct machine *m,
 {
     *s = (struct search){.m = m,
                          .key = op->key,
+                         .newest_first = op->newest_first,
                          .from_ms = op->from.set ? MAX(op->from.value, 0) : 0,
                          .to_ms = op->to.set ? op->to.value : INT64_MAX};
     set_id_text(s, op->producer_id);
@@ -222,8 +263,11 @@ bool search_open_queue(struct search *s, struct machine *m, struct queue *q,
     struct queue *dead_letters = dead_letter_queue(m, q);
     char id[MESSAGE_ID_TEXT];
 
-    *s = (struct search){
-        .m = m, .key = op->key, .takes_either = true, .to_ms = INT64_MAX};
+    *s = (struct search){.m = m,
+                         .key = op->key,
+                         .takes_either = true,
+                         .newest_first = true,
+                         .to_ms = INT64_MAX};
     message_id_format(op->id, id);
     set_id_text(s, op->has_id ? slice_text(id) : op->key);
     add_live_parts(s, SEARCH_QUEUE, q);
@@ -426,17 +470,48 @@ static uint64_t first_with_key(const struct search *s, const struct queue *q,
                : UINT64_MAX;
 }
 
-/* These two set s->id, and return false at the end of the part. `is_there` becomes false for an entry
+/* These two return the id of a timer that may be wanted, or UINT64_MAX. */
+static uint64_t first_timer(const struct search *s, const struct queue *q,
+                            uint64_t from_id)
+{
+    const uint64_t keyed = first_with_key(s, q, s->key, from_id);
+    const uint64_t named = first_with_key(s, q, s->id_text, from_id);
+
+    return MIN(MIN(keyed, named), s->published >= from_id ? s->published : UINT64_MAX);
+}
+
+/* The index of keys is read only forwards, so this bisects the ids. */
+static uint64_t last_timer(const struct search *s, const struct queue *q,
+                           uint64_t below)
+{
+    uint64_t last = first_timer(s, q, 1);
+
+    if (last >= below) {
+        return UINT64_MAX;
+    }
+    while (last + 1 < below) {
+        const uint64_t middle = last + ((below - last) / 2);
+        const uint64_t id = first_timer(s, q, middle);
+
+        if (id < below) {
+            last = id;
+        } else {
+            below = middle;
+        }
+    }
+    return last;
+}
+
+/* These three set s->id, and return false at the end of the part. `is_there` becomes false for an entry
  * whose message has left. */
 static bool next_timer(struct search *s, struct queue *q, bool *is_there)
 {
     const uint64_t from_id =
         s->has_next ? MAX(bytes_get_u64(s->next + DUE_KEY_BYTES - 8), 1) : 1;
-    const uint64_t keyed = first_with_key(s, q, s->key, from_id);
-    const uint64_t named = first_with_key(s, q, s->id_text, from_id);
     struct place place = {0};
 
-    s->id = MIN(MIN(keyed, named), s->published >= from_id ? s->published : UINT64_MAX);
+    s->id = s->newest_first ? last_timer(s, q, end_of(s, SEARCH_TIMERS))
+                            : first_timer(s, q, from_id);
     if (s->id == UINT64_MAX) {
         return false;
     }
@@ -469,6 +544,33 @@ static bool next_entry(struct search *s, const struct search_part *part, bool *i
     return s->position != SEARCH_HISTORY || s->time_ms < s->to_ms;
 }
 
+/* Only a message that is wanted needs its slot, which find_kept reads. */
+static bool next_kept(struct search *s, bool *is_there)
+{
+    s->is_walking = s->is_walking || search_open_walk(s, &s->walk);
+    *is_there = true;
+    return s->is_walking && history_walk_next(&s->walk, &s->id);
+}
+
+/* Returns false if the message has been purged or recalled. */
+static bool find_kept(struct search *s, const struct queue *history)
+{
+    return acked_when(s->m, history, s->id, &s->time_ms) &&
+           acked_find(s->m, history, s->id, &s->slot) &&
+           !place_is_purged(history, s->id, &s->slot) &&
+           !topic_history_is_recalled(&s->slot);
+}
+
+static bool next_message(struct search *s, const struct search_part *part,
+                         bool *is_there)
+{
+    if (s->position == SEARCH_TIMERS) {
+        return next_timer(s, part->queue, is_there);
+    }
+    return is_backwards(s, s->position) ? next_kept(s, is_there)
+                                        : next_entry(s, part, is_there);
+}
+
 static enum search_result search_part(struct search *s, const struct search_part *part)
 {
     BLAME(s->m, part->queue->number);
@@ -480,17 +582,21 @@ static enum search_result search_part(struct search *s, const struct search_part
             STEP_HIT(RESPONSE_BYTES, s->bytes > STEP(RESPONSE_BYTES))) {
             return SEARCH_PAUSED;
         }
-        if (!(s->position == SEARCH_TIMERS ? next_timer(s, part->queue, &is_there)
-                                           : next_entry(s, part, &is_there))) {
+        if (!next_message(s, part, &is_there)) {
             break;
         }
         s->visited++;
-        go_on_at(s, s->id + 1);
+        go_on_at(s, is_backwards(s, s->position) ? s->id : s->id + 1);
         result = is_there ? judge(s) : SEARCH_ENDED;
+        if (result == SEARCH_FOUND && s->is_walking && !find_kept(s, part->queue)) {
+            result = SEARCH_ENDED;
+        }
     }
     /* A publish has only one copy in a history. */
     if (result == SEARCH_FOUND && s->position == SEARCH_HISTORY && s->is_certain) {
         s->to_ms = MIN(s->to_ms, s->time_ms);
+        s->is_walking = false;
+        s->below = 0;
     }
     return result;
 }

@@ -7,12 +7,16 @@
  * message passes through them, so that one that moves on between two requests is still met. Only the
  * timers of a topic are looked up instead of visited, because a RocketMQ id is among their keys.
  *
- * A cursor is the position of a part, one byte, and then the next key without its prefix. */
+ * A topic's timers and its history can be searched *backwards*, from the newest message.
+ *
+ * A cursor is the position of a part, one byte, and then the next key without its prefix. In a part that
+ * is searched backwards, the position is followed by the id below which it goes on. */
 #ifndef HF_RAFTLOG_SEARCH_H
 #define HF_RAFTLOG_SEARCH_H
 
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/routing/history_walk.h"
 
 /* Ready messages with a group have an index of their own. */
 #define SEARCH_LIVE_PARTS 5U
@@ -46,6 +50,7 @@ struct search {
     struct slice key;
     struct slice id_text;
     bool takes_either; /* A message need not match both texts. */
+    bool newest_first;
     int64_t from_ms;
     int64_t to_ms;
     /* The number of the publish that `id_text` names, or 0. */
@@ -57,6 +62,10 @@ struct search {
     uint8_t next[GROUPED_KEY_BYTES];
     bool has_next;    /* Otherwise the part begins. */
     bool is_on_index; /* The store's cursor is on the key before `next`. */
+    uint64_t
+        below; /* It takes the place of `next` in a part that is searched backwards. */
+    struct history_walk walk;
+    bool is_walking; /* `walk` is open, and goes on below `below`. */
     /* The work of this request. */
     uint32_t visited;
     uint64_t bytes;
@@ -71,7 +80,8 @@ struct search {
  * read no message. They return false if the request's cursor is not valid. */
 bool search_open_topic(struct search *s, struct machine *m,
                        const struct op_topic_search *op);
-/* The same for a queue and its dead letters, and for the topic if the queue is one of its groups. */
+/* The same for a queue and its dead letters, and for the topic if the queue is one of its groups. The
+ * topic is searched backwards. */
 bool search_open_queue(struct search *s, struct machine *m, struct queue *q,
                        const struct op_explain *op);
 /* Whether EXPLAIN must search for a message that the queue's indexes do not have. That is also so
@@ -92,5 +102,7 @@ struct slice search_cursor(const struct search *s, struct arena *arena);
 int64_t search_history_since_ms(struct search *s);
 /* List the first index ranges that search_next will read, so that they can be preloaded. */
 void search_ranges(const struct search *s, struct place_ranges *out);
+/* If the search goes backwards through a history, prepare the walk that it will take there. */
+bool search_open_walk(const struct search *s, struct history_walk *walk);
 
 #endif

@@ -149,12 +149,51 @@ class Lookups(unittest.TestCase):
             time.sleep(0.002)  # Each message needs a millisecond of its own.
         times = [one["acked_at"] for one in api("topic-search", topic=self.topic)["messages"]]
         self.assertEqual(self.search("--from", str(times[2]), "--to", str(times[5])), ["2", "3", "4"])
-        self.assertEqual(self.search("--limit", "2"), ["0", "1"])
+        self.assertEqual(self.search("--limit", "2"), ["6", "5"])
+        self.assertEqual(self.search("--to", str(times[5]), "--limit", "2"), ["4", "3"])
         pages, page = [], {"cursor": None}
         while "cursor" in page:
             page = api("topic-search", topic=self.topic, limit=3, cursor=page["cursor"])
             pages.append("".join(one["body"] for one in page["messages"]))
         self.assertEqual((pages, page["since"], page["history_messages"]), (["012", "345", "6"], times[0], 7))
+
+    def test_a_limit_keeps_the_newest_matches(self) -> None:
+        numbers = [str(number) for number in range(100)]
+        for number in numbers:
+            self.send(number, KEYS="order-17")
+        self.assertEqual(bodies(remoting.records(self.query("order-17", maxNum=1).body)), ["99"])
+        self.assertEqual(bodies(remoting.records(self.query("order-17", maxNum=100).body)), numbers[36:])
+        self.assertEqual(
+            self.search("--key", "order-17", "--from", "1970-01-02T00:00:00Z", "--limit", "2"), ["99", "98"]
+        )
+        consume(self.queue, "reject")
+        dead = self.query("order-17", topic="%DLQ%g", maxNum=40)
+        self.assertEqual(bodies(remoting.records(dead.body)), numbers[60:])
+
+    def test_the_newest_timers_come_first(self) -> None:
+        self.send("routed", KEYS="k")
+        for number in range(4):
+            self.send(str(number), KEYS="k", TIMER_DELAY_SEC=3600)
+            self.fill(128)
+        self.assertEqual(self.search("--key", "k"), ["3", "2", "1", "0", "routed"])
+        self.assertEqual(bodies(remoting.records(self.query("k", maxNum=2).body)), ["2", "3"])
+
+    def test_the_latest_message_is_found_in_the_first_request(self) -> None:
+        self.fill(2 * STEP)
+        unique, offset = self.send("last", KEYS="k")
+        for terms in {"key": "k"}, {"producer_id": unique}, {"producer_id": offset}:
+            page = api("topic-search", topic=self.topic, newest_first=True, **terms)
+            self.assertEqual([one["body"] for one in page["messages"]], ["last"], terms)
+
+    def test_explain_describes_the_newest_of_several_matches(self) -> None:
+        self.send("created", KEYS="order-17 once")
+        self.send("refunded", KEYS="order-17")
+        consume(self.queue)
+        newest = rows("topic", "search", self.topic, "--key", "order-17")[0]
+        [explained] = rows("explain", self.queue, "--key", "order-17")
+        self.assertEqual((newest["body"], explained["id"]), ("refunded", newest["id"]))
+        self.assertIn("Several messages match", cli("explain", self.queue, "--key", "order-17"))
+        self.assertNotIn("Several", cli("explain", self.queue, "--key", "once"))
 
     def test_a_request_visits_only_a_step_and_does_not_call_that_the_end(self) -> None:
         self.fill(2 * STEP)
@@ -165,8 +204,8 @@ class Lookups(unittest.TestCase):
         self.assertRegex(first["explanation"], "the search is not complete")
         self.assertEqual((first["searched"], self.reason(unique)), (STEP, "no_consumer"))
         for _ in range(200):  # No cursor may harm the node, or lead into another queue.
-            cursor = bytes([dice.randrange(20)]) + dice.randbytes(dice.choice((0, 7, 24, 24, 24)))
-            page = api("topic-search", topic=self.topic, cursor=cursor.hex())
+            cursor = bytes([dice.randrange(20)]) + dice.randbytes(dice.choice((0, 7, 8, 24, 24, 24)))
+            page = api("topic-search", topic=self.topic, cursor=cursor.hex(), newest_first=dice.random() < 0.5)
             self.assertLessEqual({one["queue"] for one in page.get("messages", [])}, {self.topic})
             api("explain", queue=self.queue, key="k2", cursor=cursor.hex())
         self.assertEqual(self.search(unique), ["last"])

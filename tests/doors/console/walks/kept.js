@@ -12,7 +12,7 @@ exports.a_consumed_message_is_found_and_delivered_again = async (reader) => {
   const bodies = async (queue) => (await peek(queue)).map(({ body }) => body);
   await call("topic-create", { topic });
   await call("topic-history", { topic });
-  // The wanted message lies beyond the first step of a search.
+  // A search for an absent message takes several steps.
   await many(5, () => call("publish", { topic, entries: Array(250).fill({ body: "earlier" }) }));
   for (const group of ["mail", "stock"]) {
     await tool("group", "create", topic, group);
@@ -22,7 +22,7 @@ exports.a_consumed_message_is_found_and_delivered_again = async (reader) => {
   await consume(mail, 1, "ack");
   await consume(stock, 1, "ack");
 
-  await reader.open(`topic/${topic}?tab=history`, "earlier");
+  await reader.open(`topic/${topic}?tab=history`, "order-17");
   await reader.does("Find by key or id", { key: "order-18" }, "no such message", "dialog [role=alert]");
   await reader.answer({ key: " order-17 " }, MARKUP, "dialog");
   await reader.inspect();

@@ -59,7 +59,8 @@ export async function searchHistory(fields, progress = () => true) {
   const found = { messages: [] };
   let searched = 0;
   do {
-    const page = await call("topic-search", { ...fields, cursor: found.cursor, limit: FOUND_SHOWN });
+    const request = { ...fields, newest_first: true, cursor: found.cursor, limit: FOUND_SHOWN };
+    const page = await call("topic-search", request);
     searched += page.searched;
     Object.assign(found, { cursor: page.cursor, since: page.since });
     found.messages.push(...(page.messages ?? []));
@@ -99,18 +100,18 @@ function find(info) {
       }
       show(
         some(messages.length, "message"),
-        cursor && soft("More messages may match. These are the oldest."),
+        cursor && soft("More messages may match. These are the newest."),
         messages.map((message) => describeKept(message, groupsOf(info))),
       );
     },
   });
 }
 
-/** The History tab of a topic. */
+/** The History tab of a topic. It begins with the newest message, or goes forwards from a given time. */
 export async function history(info, { after, from }) {
   const groups = groupsOf(info);
   const fromMs = Date.parse(from) > 0 ? Date.parse(from) : undefined;
-  const fields = { ...historyScope(info), from: fromMs, cursor: after, limit: PAGE_ROWS };
+  const fields = { ...historyScope(info), from: fromMs, newest_first: !fromMs, cursor: after, limit: PAGE_ROWS };
   const { messages = [], cursor } = await call("topic-search", fields);
   const body = (message) => button(excerpt(message, 100), () => show("Message", describeKept(message, groups)), "text");
   return [

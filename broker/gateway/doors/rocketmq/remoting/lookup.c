@@ -2,10 +2,14 @@
  *
  * The Java client reports every failure of a query as "no message". So a query searches for as long as
  * its client waits, and each failure is logged. A made-up message would be no cure, because a program
- * would conclude that its send has arrived. */
+ * would conclude that its send has arrived. Nor would the matches that were found until the time was over,
+ * because a response cannot say that it is incomplete.
+ *
+ * As in RocketMQ, a limit keeps the newest matches, and the response has them oldest first. */
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
+#include "proto/bytes.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -40,6 +44,52 @@ static void on_rejected(struct remoting_request *r, const Rmq__Status *status)
                   status->message, slice_text(l->topic), (struct slice){0});
     r->rejected = NULL;
     rocketmq_refuse(&r->c, (enum code)status->code, "%s", status->message);
+}
+
+/* A record begins with its length. */
+static uint32_t record_bytes(const struct op_buffer *records, size_t at)
+{
+    return bytes_get_u32(records->data + at);
+}
+
+static void reverse_bytes(uint8_t *bytes, size_t len)
+{
+    for (size_t i = 0; i < len / 2; i++) {
+        const uint8_t first = bytes[i];
+
+        bytes[i] = bytes[len - 1 - i];
+        bytes[len - 1 - i] = first;
+    }
+}
+
+/* Reversing each record, and then all bytes, needs no second buffer. */
+static void reverse_records(struct op_buffer *records)
+{
+    for (size_t at = 0; at < records->len;) {
+        const uint32_t len = record_bytes(records, at);
+
+        reverse_bytes(records->data + at, len);
+        at += len;
+    }
+    reverse_bytes(records->data, records->len);
+}
+
+static void drop_first_record(struct lookup *l)
+{
+    const uint32_t len = record_bytes(&l->records, 0);
+
+    l->records.len -= len;
+    memmove(l->records.data, l->records.data + len, l->records.len);
+    l->count--;
+}
+
+static void warn_of_size(struct remoting_request *r)
+{
+    const struct lookup *l = r->state;
+
+    rocketmq_warn(r->c.door, "a query has returned only its newest matches",
+                  "they fill the response: use 'holdfast topic search'",
+                  slice_text(l->topic), (struct slice){0});
 }
 
 static void answer(struct remoting_request *r)
@@ -94,7 +144,11 @@ static bool add_records(struct remoting_request *r, const struct op_message *mes
 
     for (uint32_t i = 0; i < count; i++) {
         add_record(r, &messages[i]);
-        if (l->count == l->most || l->records.len > RESPONSE_BYTES) {
+        if (l->count == l->most) {
+            return true;
+        }
+        if (l->records.len > RESPONSE_BYTES) {
+            warn_of_size(r);
             return true;
         }
     }
@@ -109,14 +163,13 @@ static void go_on(struct remoting_request *r, struct slice *cursor,
     const bool must_end =
         r->gone || *r->c.call.stopping || clock_mono_ms() > l->until_ms;
 
-    if (must_end && l->count > 0) {
-        answer(r);
-    } else if (must_end) {
+    if (must_end) {
         rocketmq_refuse(&r->c, CODE_TIMEOUT,
                         "the search did not end in time: give a shorter period, or use "
                         "'holdfast topic search'");
     } else if (cursor->len == 0 || call_keep(&r->c.call, cursor)) {
-        call_send(&r->c.call, &l->request, on_reply);
+        call_expect(&r->c.call, &l->request,
+                    l->request.op == OP_GET ? HF_E_MESSAGE_NOT_FOUND : HF_OK, on_reply);
     }
 }
 
@@ -137,6 +190,9 @@ static void on_page(void *ctx, const struct op_reply *reply)
         op->to = op->from;
         op->from = (struct optional_ms){0};
     } else if (is_full || op->cursor.len == 0) {
+        if (l->count > 1 && !l->records.failed) {
+            reverse_records(&l->records);
+        }
         answer(r);
         return;
     }
@@ -145,23 +201,50 @@ static void on_page(void *ctx, const struct op_reply *reply)
 
 /* ---- dead letters, which are in a queue ---- */
 
+/* GET begins with the oldest, so each message makes room by dropping earlier ones. */
+static void add_dead_letters(struct remoting_request *r,
+                             const struct op_receive_reply *page)
+{
+    struct lookup *l = r->state;
+
+    for (uint32_t i = page->count > l->most ? page->count - l->most : 0;
+         i < page->count && !l->records.failed; i++) {
+        if (l->count == l->most) {
+            drop_first_record(l);
+        }
+        while (l->records.len > RESPONSE_BYTES) {
+            warn_of_size(r);
+            drop_first_record(l);
+        }
+        add_record(r, &page->messages[i]);
+    }
+}
+
 /* A NULL reply means that there is no such message. */
 static void on_dead_letters(void *ctx, const struct op_reply *reply)
 {
     struct remoting_request *r = ctx;
+    struct op_get *op = &((struct lookup *)r->state)->request.get;
 
     if (reply != NULL) {
-        (void)add_records(r, reply->receive.messages, reply->receive.count);
+        add_dead_letters(r, &reply->receive);
     }
-    answer(r);
+    if (reply == NULL || reply->receive.cursor.len == 0) {
+        answer(r);
+        return;
+    }
+    op->cursor = reply->receive.cursor;
+    go_on(r, &op->cursor, on_dead_letters);
 }
 
 static void get_dead_letters(struct remoting_request *r, struct op_get op)
 {
+    struct lookup *l = r->state;
+
     op.queue = r->names.queue;
     op.limit = MOST_MESSAGES;
-    call_expect(&r->c.call, &(struct op_request){.op = OP_GET, .get = op},
-                HF_E_MESSAGE_NOT_FOUND, on_dead_letters);
+    l->request = (struct op_request){.op = OP_GET, .get = op};
+    call_expect(&r->c.call, &l->request, HF_E_MESSAGE_NOT_FOUND, on_dead_letters);
 }
 
 /* Only EXPLAIN searches a queue for the id of a producer. */
@@ -214,7 +297,7 @@ static struct lookup *open_lookup(struct remoting_request *r)
     }
     l->request = (struct op_request){
         .op = OP_TOPIC_SEARCH,
-        .topic_search = {.topic = r->names.topic, .limit = MOST_MESSAGES}};
+        .topic_search = {.topic = r->names.topic, .limit = 1, .newest_first = true}};
     return l;
 }
 
@@ -243,6 +326,7 @@ void remoting_query_message(struct remoting_request *r)
         l->most = (uint32_t)remoting_clamp(
             frame_number(&r->frame, "maxNum", MOST_MESSAGES), 1, MOST_MESSAGES);
         op->key = slice_text(key);
+        op->limit = l->most;
     }
     if (r->names.topic.data == NULL) {
         query_dead_letters(r, slice_text(key));

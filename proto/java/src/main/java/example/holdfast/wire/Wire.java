@@ -7199,6 +7199,14 @@ public final class Wire {
         public long limit() { return limit == null ? 100L : limit; }
         public TopicSearchRequest limit(long value) { limit = value; return this; }
 
+        Boolean newestFirst;
+        /**
+         * Begin with the newest timer, and then with the newest routed message; a leader of release 0.9.0 ignores
+         * this.
+         */
+        public boolean newestFirst() { return newestFirst == null ? false : newestFirst; }
+        public TopicSearchRequest newestFirst(boolean value) { newestFirst = value; return this; }
+
         @Override public int operation() { return 103; }
         @Override public TopicSearchReply newReply() { return new TopicSearchReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -7207,7 +7215,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, queue, key, producerId, from, to, cursor, limit});
+            out.begin(new Object[] {topic, queue, key, producerId, from, to, cursor, limit, newestFirst});
             out.text(45, topic);
             out.text(1, queue);
             out.text(41, key);
@@ -7216,6 +7224,7 @@ public final class Wire {
             out.time(44, to);
             out.bytes(30, cursor);
             out.unsigned(31, limit);
+            out.bool(820, newestFirst);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7228,6 +7237,7 @@ public final class Wire {
                 case 44 -> to = in.time();
                 case 30 -> cursor = in.bytes();
                 case 31 -> limit = in.unsigned();
+                case 820 -> newestFirst = in.bool();
                 default -> in.skip();
             }
         }
