@@ -1,14 +1,10 @@
 """What users would expect, and do not get. Each case fails, and has a row in tests/known_faults."""
 
-import os
 import queue
-import subprocess
-import sys
 
-from support import BUILD, PATIENCE, ROOT, Gateway, until
+from support import until
 from cases.suspects import LIMIT_S, put_suspects
 from context import case
-from proxy import CUT
 
 
 @case("by name")
@@ -22,19 +18,6 @@ def jobs_go_on_beside_a_long_job_on_its_last_try(t):
         client.inbox("begin").get(timeout=2 * LIMIT_S)
     except queue.Empty:
         raise AssertionError("the healthy job waits for the long one") from None
-
-
-@case("by name")
-def recall_succeeds_although_its_response_is_lost(t):
-    """The gateway loses its connection at that moment, as it does when the leader dies."""
-    addresses = ",".join(t.cluster.addresses.values())
-    was_cut = t.network.once(lambda passing: passing.is_reply("TOPIC_RECALL"), CUT)
-    with Gateway("--cluster", addresses, program=BUILD / "holdfast-gateway") as gateway:
-        rules = ROOT / "tests/doors/rocketmq/behaviour.py"
-        command = [sys.executable, rules, gateway.grpc, BUILD / "holdfast", "a_scheduled_message_is_recalled"]
-        result = subprocess.run(command, env=os.environ | {"HOLDFAST_CLUSTER": addresses}, timeout=PATIENCE)
-    assert was_cut.is_set(), "no recall reached the cluster"
-    assert result.returncode == 0, "the recall took effect, but failed"
 
 
 @case("by name")

@@ -1,12 +1,14 @@
 """What a client makes of a request that it has repeated."""
 
 import contextlib
+import os
 import socket
 import subprocess
+import sys
 import urllib.request
 
 from cluster import BUILD, HOST, ports
-from support import PATIENCE, until
+from support import PATIENCE, ROOT, Gateway, until
 from context import case
 from driver import message
 from proxy import CHANGED, CUT
@@ -178,6 +180,22 @@ def repeated_cancel_succeeds_only_if_it_removed_the_message(t):
     t.cluster.call("PUBLISH", topic=t.queue, route_when_due=True, entries=[timer])
     assert cancel_with_lost_reply(t, client, op="TOPIC_MODIFY", key="k") is None
     assert cancel_with_lost_reply(t, client, op="TOPIC_MODIFY", key="k") == "MessageNotFound"
+
+
+@case("c", "direct")
+def recall_succeeds_although_its_response_is_lost(t):
+    """The gateway loses its connection at that moment, as it does when the leader dies.
+
+    The rule's first recall cancels a timer. Its second one comes too late, and goes on with TOPIC_RECALL.
+    """
+    addresses = ",".join(t.cluster.addresses.values())
+    cuts = [t.network.once(lambda p, op=op: p.is_reply(op), CUT) for op in ("TOPIC_MODIFY", "TOPIC_RECALL")]
+    with Gateway("--cluster", addresses, program=BUILD / "holdfast-gateway") as gateway:
+        rules = ROOT / "tests/doors/rocketmq/behaviour.py"
+        command = [sys.executable, rules, gateway.grpc, BUILD / "holdfast", "a_scheduled_message_is_recalled"]
+        result = subprocess.run(command, env=os.environ | {"HOLDFAST_CLUSTER": addresses}, timeout=PATIENCE)
+    assert result.returncode == 0, "a recall has not given its true result"
+    assert all(cut.is_set() for cut in cuts), "no recall reached the cluster"
 
 
 @case()

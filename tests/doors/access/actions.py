@@ -263,9 +263,9 @@ ROCKETMQ = [
     rocketmq_row(
         "RecallMessage",
         "Recall",
-        {"topic": SEND},
+        {"topic": SEND + SCHEDULE},
         lambda f: {**of_topic(f), "recall": f.handle},
-        "TOPIC_RECALL",
+        "TOPIC_MODIFY",
         schedule,
     ),
     rocketmq_row("ReceiveMessage", "Receive", {"topic": ANY, "group": RECEIVE}, receive_request),

@@ -124,7 +124,6 @@ public class Day {
         }
     }
 
-    /** Call this before the leader is killed: the client does not repeat a recall whose outcome is unknown. */
     static void recall(ClientServiceProvider provider, Producer producer) throws Exception {
         Message never = provider.newMessageBuilder().setTopic(TOPIC).setBody("never".getBytes(StandardCharsets.UTF_8))
             .setDeliveryTimestamp(System.currentTimeMillis() + 3_600_000).build();

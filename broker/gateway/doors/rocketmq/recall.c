@@ -3,19 +3,24 @@
  * Its handle is its id, which is one of its keys. Only who has not been seen by anybody is
  * taken back: a message that waits for a retry was delivered.
  *
- * TOPIC_RECALL cancels the topic's timer, or the copies that subscribed queues already have, with
+ * A scheduled message is a timer of its topic, so a TOPIC_MODIFY cancels it. The cluster remembers
+ * the result of that cancel, so it survives a change of leader.
+ *
+ * Before topics had timers, each queue got its copy at once. TOPIC_RECALL cancels those with
  * a permission on the topic alone. If it finds nothing, the queues are searched one by one, as far
  * as the caller may. That also finds a held message whose queue has left the topic. */
 #include "broker/gateway/doors/rocketmq/names.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "proto/limits.h"
 
-#define COPIES_MAX 16u /* of one message in one queue; clients try a send 3 times */
+#define COPIES_MAX  16u /* of one message in one queue; clients try a send 3 times */
+#define REPEATS_MAX 2U  /* of a TOPIC_RECALL whose response was lost */
 
 struct recalling {
     struct slice *queues;
     uint32_t count, next;
     uint32_t copies; /* recalled from this queue */
+    uint32_t repeats;
     bool recalled;
     struct slice topic;
 };
@@ -127,6 +132,14 @@ static void on_topic(void *ctx, const struct op_reply *reply)
 }
 
 static void recall_by_topic(struct rocketmq_call *c);
+static void cancel_timers(struct rocketmq_call *c, struct slice cursor);
+
+/* Any other rejection means that there was nothing to take back. */
+static bool is_failure(const struct op_error *error)
+{
+    return status_class(error->status) != STATUS_CLASS_CLIENT ||
+           error->status == HF_E_ACCESS_DENIED || error->status == HF_E_AUTH_FAILED;
+}
 
 static void on_recalled(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
@@ -135,10 +148,14 @@ static void on_recalled(void *ctx, const struct op_error *error,
     struct recalling *r = c->state;
     const struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = r->topic};
 
-    /* Any other rejection means that a copy has just become due. */
-    if (reply == NULL &&
-        (status_class(error->status) != STATUS_CLASS_CLIENT ||
-         error->status == HF_E_ACCESS_DENIED || error->status == HF_E_AUTH_FAILED)) {
+    /* The topic has no such timer. Since release 0.4.0, that means that the recall has come too late,
+     * so the first attempt has found nothing either. */
+    if (reply == NULL && error->status == HF_E_UNKNOWN_OUTCOME &&
+        r->repeats++ < REPEATS_MAX) {
+        recall_by_topic(c);
+        return;
+    }
+    if (reply == NULL && is_failure(error)) {
         call_refuse(&c->call, error);
         return;
     }
@@ -162,6 +179,44 @@ static void recall_by_topic(struct rocketmq_call *c)
         .topic_recall = {.topic = r->topic, .key = slice_text(in->recall)}};
 
     call_try(&c->call, &request, on_recalled, c);
+}
+
+static void on_timers_cancelled(void *ctx, const struct op_error *error,
+                                const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    struct recalling *r = c->state;
+
+    if (reply == NULL && is_failure(error)) {
+        call_refuse(&c->call, error);
+        return;
+    }
+    r->recalled = r->recalled || (reply != NULL && reply->modify.count > 0);
+    if (reply != NULL && reply->modify.more) {
+        struct slice cursor = reply->modify.cursor;
+
+        if (call_keep(&c->call, &cursor)) {
+            cancel_timers(c, cursor);
+        }
+    } else if (r->recalled) {
+        r->next = r->count;
+        next_queue(c);
+    } else {
+        recall_by_topic(c);
+    }
+}
+
+static void cancel_timers(struct rocketmq_call *c, struct slice cursor)
+{
+    const Rmq__RecallRequest *in = (const Rmq__RecallRequest *)c->input;
+    const struct recalling *r = c->state;
+    const struct op_request request = {.op = OP_TOPIC_MODIFY,
+                                       .topic_modify = {.topic = r->topic,
+                                                        .kind = MODIFY_CANCEL,
+                                                        .key = slice_text(in->recall),
+                                                        .cursor = cursor}};
+
+    call_try(&c->call, &request, on_timers_cancelled, c);
 }
 
 void rocketmq_recall_message(struct rocketmq_call *c)
@@ -192,5 +247,5 @@ void rocketmq_recall_message(struct rocketmq_call *c)
     r->queues[r->count++] = names.held;
     c->state = r;
     r->topic = names.topic;
-    recall_by_topic(c);
+    cancel_timers(c, (struct slice){0});
 }
