@@ -1140,6 +1140,7 @@ static uint64_t entry_bytes(const struct op_send_entry *entry)
 static int check_send_entries(struct decode *d, const struct op_send_entry *entries,
                               uint32_t count)
 {
+    bool is_counted = false;
     uint64_t sum = 0;
 
     d->list = "entries";
@@ -1152,8 +1153,16 @@ static int check_send_entries(struct decode *d, const struct op_send_entry *entr
             return rc;
         }
         sum += entry_bytes(&entries[i]);
+        is_counted |= entries[i].counted_bytes != 0;
     }
     d->list = NULL;
+    /* As with one message, there is room for what the sender's protocol does not count. A node below
+     * level 11 cannot read such a batch from the log. */
+    if (is_counted && count > 1 && sum > LIMIT_BATCH_BYTES &&
+        sum <= LIMIT_BATCH_BYTES + LIMIT_UNCOUNTED_BYTES) {
+        d->needs = d->needs < 11 ? 11 : d->needs;
+        return HF_OK;
+    }
     return check_batch_bytes(d, "entries", count, sum);
 }
 

@@ -693,7 +693,7 @@ static const struct field op_send_entry_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_send_entry, counted_bytes), .low = 1,
      .high = UINT32_MAX,
-     .meaning = "the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if `max_message_bytes` is 4 MiB. Ignored for recurring messages"},
+     .meaning = "the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if `max_message_bytes` is 4 MiB, and from level 11 on a batch may have that much more too. Ignored for recurring messages"},
     {.number = FIELD_PARTITION, .kind = KIND_U32,
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_send_entry, partition), .low = 1, .high = 65535,

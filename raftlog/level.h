@@ -182,6 +182,7 @@
  *      an extend with `checkpoint` (history/notes.h); a fail with `max_failures`
  *      a release with `pause_group`, and the command QUEUE_RESUME_GROUP (lease/group_rate.h)
  *      the filter of a receive can have LIMIT_RECEIVE_FILTER bytes
+ *      a batch with `counted_bytes` may exceed 1 MiB by LIMIT_UNCOUNTED_BYTES
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

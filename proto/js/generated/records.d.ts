@@ -313,7 +313,8 @@ export interface SendEntryInput {
   /**
    * the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the
    * stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more
-   * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
+   * if `max_message_bytes` is 4 MiB, and from level 11 on a batch may have that much more too. Ignored for
+   * recurring messages
    */
   countedBytes?: number | bigint;
   /** for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages */
@@ -2622,7 +2623,8 @@ export interface SendEntry {
   /**
    * the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the
    * stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more
-   * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
+   * if `max_message_bytes` is 4 MiB, and from level 11 on a batch may have that much more too. Ignored for
+   * recurring messages
    */
   countedBytes: number;
   /** for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages */

@@ -539,6 +539,21 @@ def a_batch_has_its_rules(sqs):
 
 
 @rule
+def a_batch_counts_only_what_its_sender_gave(sqs):
+    def batch(queue, sizes, **members):
+        entries = [{"Id": str(i), "MessageBody": str(i) * size, **members} for i, size in enumerate(sizes)]
+        return len(queue("SendMessageBatch", Entries=entries)["Successful"])
+
+    fifo, standard = Queue(sqs, "full-batch.fifo", ContentBasedDeduplication="true"), Queue(sqs, "full-batch")
+    tenths = [2**20 // 10] * 10
+    assert batch(fifo, tenths, MessageGroupId="g") == 10
+    assert batch(standard, tenths, MessageGroupId="tenant") == 10
+    typed = {"a": {"DataType": "String.custom", "StringValue": "b"}}  # These are 15 bytes.
+    assert batch(standard, [2**19 - 15] * 2, MessageAttributes=typed) == 2
+    refused("BatchRequestTooLong", lambda: batch(standard, [2**19 - 15, 2**19 - 14], MessageAttributes=typed))
+
+
+@rule
 def receives_have_bounds(sqs):
     queue = Queue(sqs, "bounds")
     for members in (

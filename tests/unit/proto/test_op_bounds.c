@@ -370,6 +370,25 @@ static void receive_has_bounds(void **state)
     drop(filter);
 }
 
+static void a_counted_batch_has_more_room_from_level_11(void **state)
+{
+    struct fixture *x = *state;
+    struct slice body = text_of(LIMIT_BATCH_BYTES);
+    struct op_send_entry entries[] = {{.body = body},
+                                      {.body = slice_of(body.data, LIMIT_UNCOUNTED_BYTES)}};
+
+    refuses(x, send_of(entries, 2), HF_E_TOO_LARGE, "entries");
+    entries[1].counted_bytes = 1;
+    accepts(x, send_of(entries, 2));
+    assert_int_equal(x->back.level, 11);
+    entries[1].body.len++;
+    refuses(x, send_of(entries, 2), HF_E_TOO_LARGE, "entries");
+    entries[0].body.len = 1;
+    accepts(x, send_of(entries, 2));
+    assert_true(x->back.level < 11);
+    drop(body);
+}
+
 /* One message of exactly 4 MiB passes, with one byte more it is TooLarge; attributes
  * count. */
 static void a_message_has_a_size(void **state)
@@ -1738,6 +1757,7 @@ int main(void)
         WITH_FIXTURE(batches_have_bounds),
         WITH_FIXTURE(receive_max_has_bounds),
         WITH_FIXTURE(receive_has_bounds),
+        WITH_FIXTURE(a_counted_batch_has_more_room_from_level_11),
         WITH_FIXTURE(a_message_has_a_size),
         WITH_FIXTURE(a_batch_has_a_size),
         WITH_FIXTURE(texts_have_lengths),

@@ -173,10 +173,22 @@ static void on_sent(void *ctx, const struct op_reply *reply)
     sqs_batch_answer(c, s->batch);
 }
 
+static bool exceeds_batch(const struct sending *s)
+{
+    size_t stored = 0;
+
+    for (uint32_t i = 0; i < s->count; i++) {
+        stored += (size_t)s->entries[i].body.len + s->entries[i].attributes.len;
+    }
+    return stored > LIMIT_BATCH_BYTES;
+}
+
 /* MaximumMessageSize counts names, types and values as they were sent, not as they are
  * stored. The cluster is told that size wherever the difference could matter. */
 static void count_bytes(const struct sqs_call *c, struct sending *s)
 {
+    const bool is_large_batch = exceeds_batch(s);
+
     for (uint32_t i = 0; i < s->batch->count; i++) {
         const struct batch_entry *e = &s->batch->entries[i];
         struct op_send_entry *entry = &s->entries[e->place];
@@ -188,10 +200,10 @@ static void count_bytes(const struct sqs_call *c, struct sending *s)
         stored = (size_t)entry->body.len + entry->attributes.len;
         counted = entry->body.len + s->contents[i].bytes +
                   (c->fifo ? SETTINGS_FIFO_BYTES : 0u);
-        entry->counted_bytes = counted != stored && (counted > SETTINGS_SIZE_MIN ||
-                                                     stored > SETTINGS_SIZE_MIN)
-                                   ? (uint32_t)counted
-                                   : 0;
+        const bool could_matter = counted != stored && (counted > SETTINGS_SIZE_MIN ||
+                                                        stored > SETTINGS_SIZE_MIN);
+
+        entry->counted_bytes = could_matter || is_large_batch ? (uint32_t)counted : 0;
     }
 }
 

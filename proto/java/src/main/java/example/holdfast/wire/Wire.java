@@ -2308,7 +2308,8 @@ public final class Wire {
         /**
          * The size by the rules of the sender's protocol, which is compared with max_message_bytes instead of the
          * stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64
-         * KiB more if max_message_bytes is 4 MiB. Ignored for recurring messages.
+         * KiB more if max_message_bytes is 4 MiB, and from level 11 on a batch may have that much more too.
+         * Ignored for recurring messages.
          */
         public long countedBytes() { return countedBytes == null ? 0 : countedBytes; }
         public SendEntry countedBytes(long value) { countedBytes = value; return this; }
