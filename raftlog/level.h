@@ -183,6 +183,7 @@
  *      a release with `pause_group`, and the command QUEUE_RESUME_GROUP (lease/group_rate.h)
  *      the filter of a receive can have LIMIT_RECEIVE_FILTER bytes
  *      a batch with `counted_bytes` may exceed 1 MiB by LIMIT_UNCOUNTED_BYTES
+ *      a topic's history has filters of its keys and ids (routing/history_filter.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -1152,8 +1152,7 @@ const struct tool_command tool_commands[] = {
      "Shows the newest first, whether or not they were consumed; a list with --from, but "
      "without ID or --key, goes forwards from that time. ID is the one that the "
      "producer got. With ID or --key, it also finds timers, prints whole bodies, and exits "
-     "with 1 if there is no such message. A search visits each message, so give --from "
-     "if the history is large. You can interrupt it at any time.",
+     "with 1 if there is no such message. You can interrupt a search at any time.",
      topic_search_flags, tool_topic_search},
     {"topic undecided", "TOPIC", 1, 1, "list undecided prepared messages",
      "Parked messages are listed first. They have had their last check, so you must "

@@ -5,6 +5,7 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/lease/attempt.h"
+#include "raftlog/machine/routing/history_filter.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/schedule/due.h"
@@ -73,7 +74,7 @@ static const struct {
     [TREE_HOLDER] = {8, 8, 8, 8},
     [TREE_PAUSE] = {4, 4, 12, 12 + LIMIT_REASON},
     [TREE_ACKED] = {ACKED_KEY_BYTES, ACKED_KEY_BYTES, 20, SLOT_BYTES_MAX},
-    [TREE_ACKED_AT] = {12, 12, 8, 8},
+    [TREE_ACKED_AT] = {12, 12, 8, HISTORY_FILTER_BYTES_MAX},
     [TREE_USER] = {1, LIMIT_USER, USER_RECORD_BYTES, USER_RECORD_BYTES + LIMIT_SALT},
     [TREE_TOKEN] = {1 + 1 + 1, LIMIT_USER + 1 + LIMIT_USER, TOKEN_RECORD_BYTES,
                     TOKEN_RECORD_BYTES},
@@ -204,6 +205,10 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_PARKED:
     case TREE_ACKED:
         return is_time(key.data + 4) && is_slot(value);
+    case TREE_ACKED_AT:
+        return (bytes_get_u32(key.data) & GROUPED_BIT) != 0
+                   ? history_filter_decode(key, value, &(struct history_filter){0})
+                   : value.len == 8;
     case TREE_QUEUE:
         return queue_is_hot_length(value.len);
     case TREE_HEAD:

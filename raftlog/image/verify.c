@@ -4,6 +4,7 @@
 #include "proto/pack.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/routing/history_filter.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/admission/session_share.h"
 #include "raftlog/machine/age.h"
@@ -652,12 +653,27 @@ static int see_acked(void *ctx, struct slice key, struct slice value)
     return HF_OK;
 }
 
+static int see_history_filter(struct verify *v, struct slice key, struct slice value)
+{
+    const uint32_t number = bytes_get_u32(key.data) & ~GROUPED_BIT;
+    const struct queue *q = queue_find_number(&v->m->queues, number);
+    struct history_filter f;
+
+    if (q == NULL || (q->flags & QUEUE_ROUTED) == 0 || !history_filter_decode(key, value, &f) ||
+        find_seen(v, f.last_id)->id == 0 || find_seen(v, f.last_id)->queue != number) {
+        return wrong(v, "a filter of queue %u does not end with a message of a history",
+                     number);
+    }
+    return HF_OK;
+}
+
 static int see_acked_at(void *ctx, struct slice key, struct slice value)
 {
     struct verify *v = ctx;
 
-    (void)key;
-    (void)value;
+    if ((bytes_get_u32(key.data) & GROUPED_BIT) != 0) {
+        return see_history_filter(v, key, value);
+    }
     v->acked_at++;
     return HF_OK;
 }

@@ -14,6 +14,7 @@
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/backfill_copy.h"
+#include "raftlog/machine/routing/history_filter.h"
 #include "raftlog/machine/standing.h"
 
 /* Where a replay continues: acked i64, id u64. */
@@ -183,6 +184,9 @@ static bool leave(struct machine *m, struct queue *q, uint64_t id,
 
     store_drop(m->store, TREE_ACKED);
     (void)store_delete(m->store, TREE_ACKED_AT, look_key(key, q->number, id));
+    if ((q->flags & QUEUE_ROUTED) != 0) {
+        history_filter_forget(m, q, id);
+    }
     if (!purged) {
         q->acked--;
         q->acked_bytes -= slot->bytes;

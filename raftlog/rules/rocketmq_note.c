@@ -44,12 +44,25 @@ struct slice rocketmq_note_id(struct slice note)
     return (struct slice){0};
 }
 
-bool rocketmq_note_has_key(struct slice note, struct slice key)
+bool rocketmq_note_next_key(struct slice *rest, struct slice *key)
 {
     struct wire_field field;
 
-    while (wire_field_next(&note, &field)) {
-        if (field.number == PROPERTIES_KEYS && slice_equal(field.bytes, key)) {
+    while (wire_field_next(rest, &field)) {
+        if (field.number == PROPERTIES_KEYS && field.bytes.len > 0) {
+            *key = field.bytes;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool rocketmq_note_has_key(struct slice note, struct slice key)
+{
+    struct slice next;
+
+    while (rocketmq_note_next_key(&note, &next)) {
+        if (slice_equal(next, key)) {
             return true;
         }
     }

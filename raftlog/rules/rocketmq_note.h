@@ -13,6 +13,8 @@
 struct slice rocketmq_note_find(struct slice attributes);
 /* The message id in a note, from which it is borrowed. It may be absent. */
 struct slice rocketmq_note_id(struct slice note);
+/* Take the next key off the rest of a note. Returns false if there is none. */
+bool rocketmq_note_next_key(struct slice *rest, struct slice *key);
 bool rocketmq_note_has_key(struct slice note, struct slice key);
 
 /* Whether the text has the form of the ids that RocketMQ's clients make: 32 or more hex digits. */

@@ -153,7 +153,7 @@ def measure_search(total: int) -> None:
     def search(*words: str) -> None:
         assert f"{first:0200d}" in cli("topic", "search", "kept", *words)
 
-    interrupt_search("topic", "search", "kept", "--key", "absent")
+    interrupt_search("topic", "search", "kept", "--limit", str(total))
     probe_during("no search", lambda: time.sleep(5))
     probe_during("3 searches by key", lambda: [search("--key", f"order-{first}") for _ in range(3)])
     probe_during("3 searches by id", lambda: [search(f"7F{first:030X}") for _ in range(3)])

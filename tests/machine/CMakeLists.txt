@@ -27,6 +27,11 @@ add_executable(test_backfill test_backfill.c)
 target_link_libraries(test_backfill PRIVATE frozen_guard testlib raftlog)
 add_layer_test(machine test_backfill test_backfill full)
 
+# Searches of that history, and the filters that they skip by.
+add_executable(test_history_search test_history_search.c)
+target_link_libraries(test_history_search PRIVATE frozen_guard testlib raftlog)
+add_layer_test(machine test_history_search test_history_search full)
+
 # The states of those groups. The test sees every move.
 add_executable(test_group_life test_group_life.c)
 target_link_libraries(test_group_life PRIVATE testlib raftlog)

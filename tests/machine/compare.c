@@ -1,5 +1,6 @@
 /* compare.c: what can be looked at, held against the model. */
 #include "proto/check.h"
+#include "raftlog/machine/keys.h"
 #include "tests/machine/model_inside.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_one_group.h"
@@ -325,11 +326,66 @@ static bool compare_history(struct episode *e, int topic)
            episode_fail(e, "history");
 }
 
+/* The next older message of the model's history with this key, from the place *at on; or 0. */
+static uint64_t previous_with_key(const struct model_topic *t, struct slice key, uint32_t *at)
+{
+    uint32_t count;
+
+    while (*at > 0) {
+        const struct model_kept *kept = &t->kept[--*at];
+
+        if (!kept->is_recalled && keys_any(kept->sent->keys) &&
+            keys_include(kept->sent->keys, key, &count)) {
+            return kept->id;
+        }
+    }
+    return 0;
+}
+
+/* A search by key skips by filters, and must still find every match. */
+static bool compare_history_by_key(struct episode *e, int topic)
+{
+    const struct model_topic *t = &e->model.topics[topic];
+    struct op_request request = {.op = OP_TOPIC_SEARCH,
+                                 .topic_search = {.topic = slice_text(model_topic_names[topic]),
+                                                  .limit = 5,
+                                                  .newest_first = true}};
+    struct op_topic_search *op = &request.topic_search;
+    struct slice keys[LIMIT_KEYS];
+    uint32_t at = t->kept_count;
+
+    for (uint32_t i = 0; i < t->kept_count && op->key.data == NULL; i++) {
+        if (keys_any(t->kept[i].sent->keys) && keys_distinct(t->kept[i].sent->keys, keys) > 0) {
+            op->key = keys[0];
+        }
+    }
+    if (t->history == 0 || t->frozen || op->key.data == NULL) {
+        return true;
+    }
+    do {
+        struct op_reply found = {.op = OP_TOPIC_SEARCH};
+
+        machine_read(e->rig.machine, &request, e->rig.now_ms, &e->rig.arena, &found);
+        for (uint32_t i = 0; i < found.topic_search.count; i++) {
+            const struct op_message *m = &found.topic_search.messages[i];
+
+            if (m->state == MESSAGE_ACKED && m->id.low != previous_with_key(t, op->key, &at)) {
+                (void)model_differ(&e->model, "message %llu is not the next match",
+                                   (unsigned long long)m->id.low);
+                return episode_fail(e, "history by key");
+            }
+        }
+        op->cursor = found.topic_search.cursor;
+    } while (op->cursor.len > 0);
+    return previous_with_key(t, op->key, &at) == 0 ||
+           model_differ(&e->model, "a match was not found") || episode_fail(e, "history by key");
+}
+
 static bool compare_topics(struct episode *e)
 {
     for (int i = 0; i < MODEL_TOPICS; i++) {
         if (!compare_topic(e, i) || !compare_held(e, i, false) || !compare_held(e, i, true) ||
-            !compare_history(e, i)) {
+            !compare_history(e, i) || !compare_history_by_key(e, i)) {
             return false;
         }
     }

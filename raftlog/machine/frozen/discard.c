@@ -89,6 +89,7 @@ static bool discard_indexes(struct machine *m, const struct queue *q, uint32_t *
     }
     return discard_prefix(m, TREE_READY, q->number | GROUPED_BIT, budget) &&
            discard_prefix(m, TREE_HEAD, q->number | GROUPED_BIT, budget) &&
+           discard_prefix(m, TREE_ACKED_AT, q->number | GROUPED_BIT, budget) &&
            discard_prefix(m, TREE_AGE, q->number | GROUPED_BIT, budget) &&
            discard_prefix(m, TREE_RETRYING, q->number | GROUPED_BIT, budget) &&
            discard_prefix(m, TREE_TAGGED, q->number | GROUPED_BIT, budget);

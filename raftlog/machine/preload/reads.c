@@ -454,18 +454,33 @@ static void walk_held(struct reads *r, const struct queue *q,
     }
 }
 
+/* Returns whether the filters that the walk will test are in memory. */
+static bool load_filters(struct walk *w, const struct history_walk *kept)
+{
+    uint8_t from[HISTORY_FILTER_KEY_BYTES];
+
+    return kept->filters_left == 0 || kept->high == 0 ||
+           walk_load(w,
+                     &(struct preload_range){.tree = TREE_ACKED_AT,
+                                             .from = history_filter_key(
+                                                 from, kept->history, kept->high - 1),
+                                             .prefix_bytes = 4,
+                                             .records = kept->filters_left},
+                     0);
+}
+
 /* A preload cannot go backwards, so the few pages of ids that a step needs are read on the loop. */
 static void walk_history_backwards(struct walk *w, const struct search *s)
 {
     struct history_walk kept;
     uint64_t id;
 
-    if (!search_open_walk(s, &kept)) {
+    if (!search_open_walk(s, &kept) || !load_filters(w, &kept)) {
         return;
     }
     w->queue = kept.history;
     while (w->messages < w->needed_messages && w->bytes < w->needed_bytes &&
-           history_walk_next(&kept, &id)) {
+           history_walk_next(&kept, &id) == HISTORY_MESSAGE) {
         walk_kept(w, id);
     }
 }

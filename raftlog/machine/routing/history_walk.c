@@ -30,6 +30,39 @@ void history_walk_open(struct history_walk *w, struct machine *m,
                                .width = HISTORY_WALK_WINDOW};
 }
 
+void history_walk_skip_by(struct history_walk *w, struct history_terms terms)
+{
+    w->terms = terms;
+    w->floor = w->high;
+    w->filters_left = HISTORY_WALK_FILTERS;
+}
+
+/* Lower `high` past the blocks that cannot match, and `floor` to the start of what must be visited.
+ * Returns false if the walk must pause. */
+static bool skip_blocks(struct history_walk *w)
+{
+    struct history_filter f;
+    bool more = history_filter_seek(w->m, w->history, w->high, &f);
+
+    for (; more && w->high > w->low; more = history_filter_next(w->m, w->history, &f)) {
+        if (f.last_id + 1 < w->high) { /* No filter covers the ids in between. */
+            w->floor = f.last_id + 1;
+            return true;
+        }
+        if (w->filters_left == 0) {
+            return false;
+        }
+        w->filters_left--;
+        if (history_filter_may_match(&f, &w->terms)) {
+            w->floor = f.after_id + 1;
+            return true;
+        }
+        w->high = MIN(w->high, f.after_id + 1);
+    }
+    w->floor = 0;
+    return true;
+}
+
 /* Read the newest window of the ids from `low` on. It stays empty if it was too wide. */
 static void read_window(struct history_walk *w, uint64_t low)
 {
@@ -47,14 +80,18 @@ static void read_window(struct history_walk *w, uint64_t low)
     }
 }
 
-bool history_walk_next(struct history_walk *w, uint64_t *id)
+enum history_step history_walk_next(struct history_walk *w, uint64_t *id)
 {
     while (w->count == 0) {
         if (w->high <= w->low) {
-            return false;
+            return HISTORY_ENDED;
         }
-        read_window(w, w->low);
+        if (w->high > w->floor) {
+            read_window(w, MAX(w->low, w->floor));
+        } else if (!skip_blocks(w)) {
+            return HISTORY_PAUSED;
+        }
     }
     *id = w->ids[--w->count];
-    return true;
+    return HISTORY_MESSAGE;
 }

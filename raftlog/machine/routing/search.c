@@ -154,6 +154,10 @@ bool search_open_walk(const struct search *s, struct history_walk *walk)
     }
     history_walk_open(walk, s->m, part->queue, s->from_ms, s->to_ms,
                       end_of(s, SEARCH_HISTORY));
+    if (s->key.data != NULL || s->id_text.data != NULL) {
+        history_walk_skip_by(walk,
+                             history_filter_terms(s->key, s->id_text, s->published));
+    }
     return true;
 }
 
@@ -502,7 +506,7 @@ static uint64_t last_timer(const struct search *s, const struct queue *q,
     return last;
 }
 
-/* These three set s->id, and return false at the end of the part. `is_there` becomes false for an entry
+/* These two set s->id, and return false at the end of the part. `is_there` becomes false for an entry
  * whose message has left. */
 static bool next_timer(struct search *s, struct queue *q, bool *is_there)
 {
@@ -545,11 +549,17 @@ static bool next_entry(struct search *s, const struct search_part *part, bool *i
 }
 
 /* Only a message that is wanted needs its slot, which find_kept reads. */
-static bool next_kept(struct search *s, bool *is_there)
+static enum search_result next_kept(struct search *s)
 {
     s->is_walking = s->is_walking || search_open_walk(s, &s->walk);
-    *is_there = true;
-    return s->is_walking && history_walk_next(&s->walk, &s->id);
+    const enum history_step step =
+        s->is_walking ? history_walk_next(&s->walk, &s->id) : HISTORY_ENDED;
+
+    if (step == HISTORY_PAUSED) {
+        go_on_at(s, s->walk.high);
+        return SEARCH_PAUSED;
+    }
+    return step == HISTORY_MESSAGE ? SEARCH_FOUND : SEARCH_ENDED;
 }
 
 /* Returns false if the message has been purged or recalled. */
@@ -561,14 +571,18 @@ static bool find_kept(struct search *s, const struct queue *history)
            !topic_history_is_recalled(&s->slot);
 }
 
-static bool next_message(struct search *s, const struct search_part *part,
-                         bool *is_there)
+/* SEARCH_FOUND means only that there is a message to judge. */
+static enum search_result next_message(struct search *s, const struct search_part *part,
+                                       bool *is_there)
 {
     if (s->position == SEARCH_TIMERS) {
-        return next_timer(s, part->queue, is_there);
+        return next_timer(s, part->queue, is_there) ? SEARCH_FOUND : SEARCH_ENDED;
     }
-    return is_backwards(s, s->position) ? next_kept(s, is_there)
-                                        : next_entry(s, part, is_there);
+    if (is_backwards(s, s->position)) {
+        *is_there = true;
+        return next_kept(s);
+    }
+    return next_entry(s, part, is_there) ? SEARCH_FOUND : SEARCH_ENDED;
 }
 
 static enum search_result search_part(struct search *s, const struct search_part *part)
@@ -582,8 +596,9 @@ static enum search_result search_part(struct search *s, const struct search_part
             STEP_HIT(RESPONSE_BYTES, s->bytes > STEP(RESPONSE_BYTES))) {
             return SEARCH_PAUSED;
         }
-        if (!next_message(s, part, &is_there)) {
-            break;
+        result = next_message(s, part, &is_there);
+        if (result != SEARCH_FOUND) {
+            return result;
         }
         s->visited++;
         go_on_at(s, is_backwards(s, s->position) ? s->id : s->id + 1);

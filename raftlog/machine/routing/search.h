@@ -1,7 +1,8 @@
 /* search.h: find messages by what no index has, such as the id that their producer got.
  *
  * An index for every message would slow down all sends for the sake of a rare question. So a search
- * visits the messages one by one, and a request ends after a step with a cursor. It only reads.
+ * visits the messages one by one, and a request ends after a step with a cursor. It only reads. Going
+ * backwards through a history, it skips the blocks that cannot match (history_filter.h).
  *
  * A search has *parts*, each of which is one index of one queue. They stand in the order in which a
  * message passes through them, so that one that moves on between two requests is still met. Only the

@@ -9,6 +9,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/loss.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/history_filter.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/timers.h"
 #include "raftlog/rules/refuse.h"
@@ -202,6 +203,7 @@ void topic_history_add(struct machine *m, struct queue *history,
                      slot.priority, original, (struct slice){0}, e);
     history->sent++;
     history->bytes += slot.bytes; /* acked_keep expects a message that was live. */
+    history_filter_add(m, history, id, original, e);
     acked_keep(m, history, id, &slot);
     if (history->is_awaited) {
         backfill_wake_all(m, history);

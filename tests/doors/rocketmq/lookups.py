@@ -185,6 +185,13 @@ class Lookups(unittest.TestCase):
             page = api("topic-search", topic=self.topic, newest_first=True, **terms)
             self.assertEqual([one["body"] for one in page["messages"]], ["last"], terms)
 
+    def test_a_search_skips_what_cannot_match(self) -> None:
+        unique, offset = self.send("first", KEYS="k")
+        self.fill(4 * STEP)
+        for terms in {"key": "k"}, {"producer_id": unique}, {"producer_id": offset}:
+            page = api("topic-search", topic=self.topic, newest_first=True, **terms)
+            self.assertEqual(([one["body"] for one in page["messages"]], "cursor" in page), (["first"], False), terms)
+
     def test_explain_describes_the_newest_of_several_matches(self) -> None:
         self.send("created", KEYS="order-17 once")
         self.send("refunded", KEYS="order-17")

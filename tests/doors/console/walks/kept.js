@@ -12,7 +12,6 @@ exports.a_consumed_message_is_found_and_delivered_again = async (reader) => {
   const bodies = async (queue) => (await peek(queue)).map(({ body }) => body);
   await call("topic-create", { topic });
   await call("topic-history", { topic });
-  // A search for an absent message takes several steps.
   await many(5, () => call("publish", { topic, entries: Array(250).fill({ body: "earlier" }) }));
   for (const group of ["mail", "stock"]) {
     await tool("group", "create", topic, group);

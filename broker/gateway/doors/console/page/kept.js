@@ -72,7 +72,7 @@ export async function searchHistory(fields, progress = () => true) {
 function find(info) {
   ask({
     title: `Find a message of ${info.name}`,
-    text: "This visits each message of the history. Close the dialog to stop the search.",
+    text: "This searches the whole history. Close the dialog to stop the search.",
     fields: [
       { name: "key", label: "Key" },
       { name: "id", label: "Or the id that the producer got" },
