@@ -133,6 +133,18 @@ class Lookups(unittest.TestCase):
         self.assertEqual(again.body, first.body)
         self.assertEqual(again.properties | {"POP_CK": ""}, first.properties | {"POP_CK": ""})
 
+    def test_a_consumer_gets_the_offset_id_of_the_producer(self) -> None:
+        consumers = [Consumer(self.connection, self.topic, group) for group in ("fails", "succeeds")]
+        self.assertEqual(self.connection.heartbeat({one.group: {self.topic: "*"} for one in consumers}).code, 0)
+        _, offset = self.send("x")
+        records = [consumer.take(1)[0] for consumer in consumers]
+        self.assertEqual([record.physical_offset for record in records], [int(offset[16:], 16)] * 2)
+        response = self.connection.call(VIEW_MESSAGE, {"topic": self.topic, "offset": records[0].physical_offset})
+        self.assertEqual(bodies(remoting.records(response.body)), ["x"])
+        consumers[0].send_back(records[0], level=18)  # Both groups share the connection, and now the number too.
+        queues = [f"{self.topic}:{consumer.group}" for consumer in consumers]
+        self.assertEqual([self.reason(offset, queue=queue) for queue in queues], ["retrying", "leased"])
+
     def test_an_id_that_a_producer_has_numbered_is_not_taken_for_another_message(self) -> None:
         number = self.send("other")[1][16:]
         for start in "0" * 16, "7F00000100000000":

@@ -407,12 +407,9 @@ struct remoting *remoting_open(const struct remoting_config *config)
 {
     struct remoting *server = calloc(1, sizeof *server);
 
-    if (server == NULL ||
-        !secret_random((uint8_t *)&server->deliveries, sizeof server->deliveries)) {
-        free(server);
+    if (server == NULL) {
         return NULL;
     }
-    server->deliveries >>= 2; /* clients read it as a signed number */
     server->config = *config;
     server->paused_until_ms = INT64_MAX;
     listener_start(config->listener, on_accepted, server);

@@ -233,12 +233,14 @@ bool lane_reserve(struct lane *lane, uint32_t count)
 const struct lane_entry *lane_add(struct lane *lane, const struct op_message *m)
 {
     struct lane_entry *e = entries_of(lane) + lane_count(lane);
+    const struct message_id publish =
+        m->topic_message_id.low != 0 ? m->topic_message_id : m->id;
 
     CHECK(lane->entries.capacity - lane->entries.len >= sizeof *e);
     lane->heard_ms = clock_mono_ms();
     *e = (struct lane_entry){
         .offset = lane->next_offset++,
-        .physical_offset = lane->connection->server->deliveries++,
+        .physical_offset = publish.low & INT64_MAX,
         .added_ms = lane->heard_ms,
         .renewed_ms = lane->heard_ms,
         .failures = m->failures,

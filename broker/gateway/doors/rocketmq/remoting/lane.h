@@ -37,7 +37,8 @@ enum lane_kind {
 
 struct lane_entry {
     int64_t offset;
-    uint64_t physical_offset; /* unique in this gateway; request 36 names it */
+    /* The number of the publish, which its producer got too. Request 36 names it, with the group. */
+    uint64_t physical_offset;
     int64_t added_ms, renewed_ms;
     uint32_t failures;
     bool
@@ -123,7 +124,7 @@ void lane_resume(struct lane *lane, int64_t offset, int64_t commit);
 bool lane_reserve(struct lane *lane, uint32_t count);
 /* The entry is borrowed until the lane next changes. */
 const struct lane_entry *lane_add(struct lane *lane, const struct op_message *m);
-/* Remove the entry with this physical offset, so that no commit acks it. False: there is none. */
+/* Remove the first entry with this physical offset, so that no commit acks it. False: there is none. */
 bool lane_take(struct lane *lane, uint64_t physical_offset, struct lane_entry *out);
 struct slice lane_queue_of(const struct lane *lane, const struct lane_entry *entry);
 

@@ -46,7 +46,6 @@ struct remoting {
     size_t large_bytes;                   /* the memory of those that have begun */
     uint32_t broken;        /* connections that are kept for their lanes */
     int64_t broken_tick_ms; /* when these are next looked at */
-    uint64_t deliveries;    /* the next physical offset; it starts at random */
 };
 
 /* What a heartbeat says about one topic of one group. */

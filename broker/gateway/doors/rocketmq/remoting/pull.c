@@ -606,11 +606,13 @@ static struct lane *take_entry(const struct remoting_request *r,
  * expires. A connection's own lanes need no login for this, as nothing is settled. */
 void remoting_send_back_rejected(struct remoting_request *r)
 {
+    const char *group = frame_text(&r->frame, "group");
     const uint64_t offset = (uint64_t)frame_number(&r->frame, "offset", -1);
     struct lane *lane = r->connection->lanes;
     struct lane_entry taken;
 
-    while (lane != NULL && !lane_take(lane, offset, &taken)) {
+    while (lane != NULL &&
+           (strcmp(lane->group, group) != 0 || !lane_take(lane, offset, &taken))) {
         lane = lane->next;
     }
 }
