@@ -145,6 +145,16 @@ class Lookups(unittest.TestCase):
         queues = [f"{self.topic}:{consumer.group}" for consumer in consumers]
         self.assertEqual([self.reason(offset, queue=queue) for queue in queues], ["retrying", "leased"])
 
+    def test_a_failure_counts_for_the_latest_delivery_of_a_message(self) -> None:
+        """The first delivery has lost its lease. If that one took the failure, a commit would ack the second."""
+        consumer = Consumer(self.connection, self.topic)
+        unique, _ = self.send("x")
+        consumer.take(1)
+        api("reclaim", queue=self.queue, id=rows("explain", self.queue, unique)[0]["id"])
+        [again] = consumer.take(1)
+        consumer.send_back(again, level=18)
+        self.assertEqual(self.reason(unique), "retrying")
+
     def test_an_id_that_a_producer_has_numbered_is_not_taken_for_another_message(self) -> None:
         number = self.send("other")[1][16:]
         for start in "0" * 16, "7F00000100000000":

@@ -252,16 +252,24 @@ const struct lane_entry *lane_add(struct lane *lane, const struct op_message *m)
     return e;
 }
 
-bool lane_take(struct lane *lane, uint64_t physical_offset, struct lane_entry *out)
+const struct lane_entry *lane_find_entry(const struct lane *lane,
+                                         uint64_t physical_offset)
 {
-    for (uint32_t i = 0; i < lane_count(lane); i++) {
-        if (entries_of(lane)[i].physical_offset == physical_offset) {
-            *out = entries_of(lane)[i];
-            remove_entries(lane, i, i + 1);
-            return true;
+    for (uint32_t i = lane_count(lane); i > 0; i--) {
+        if (entries_of(lane)[i - 1].physical_offset == physical_offset) {
+            return &entries_of(lane)[i - 1];
         }
     }
-    return false;
+    return NULL;
+}
+
+struct lane_entry lane_take(struct lane *lane, const struct lane_entry *entry)
+{
+    const struct lane_entry taken = *entry;
+    const uint32_t at = (uint32_t)(entry - entries_of(lane));
+
+    remove_entries(lane, at, at + 1);
+    return taken;
 }
 
 /* ---- the lanes of a connection ---- */

@@ -124,8 +124,11 @@ void lane_resume(struct lane *lane, int64_t offset, int64_t commit);
 bool lane_reserve(struct lane *lane, uint32_t count);
 /* The entry is borrowed until the lane next changes. */
 const struct lane_entry *lane_add(struct lane *lane, const struct op_message *m);
-/* Remove the first entry with this physical offset, so that no commit acks it. False: there is none. */
-bool lane_take(struct lane *lane, uint64_t physical_offset, struct lane_entry *out);
+/* The latest entry with this physical offset, or NULL. It is borrowed until the lane next changes. */
+const struct lane_entry *lane_find_entry(const struct lane *lane,
+                                         uint64_t physical_offset);
+/* Remove one of its entries, so that no commit acks it. */
+struct lane_entry lane_take(struct lane *lane, const struct lane_entry *entry);
 struct slice lane_queue_of(const struct lane *lane, const struct lane_entry *entry);
 
 /* Renew leases, and close the lanes that the client has dropped. */

@@ -585,36 +585,41 @@ void remoting_update_offset(struct remoting_request *r)
 
 /* ---- a failed message ---- */
 
-/* The lane that had the entry, or NULL. */
+/* Returns the lane that had the entry, or NULL. A connection has a message twice if the first lease has
+ * ended. The latest delivery must then fail, or a commit would ack a message that has never succeeded. */
 static struct lane *take_entry(const struct remoting_request *r,
                                const struct remoting_connection *connection,
-                               struct lane_entry *out)
+                               bool needs_login, struct lane_entry *out)
 {
     const char *group = frame_text(&r->frame, "group");
     const uint64_t offset = (uint64_t)frame_number(&r->frame, "offset", -1);
-    struct lane *lane = connection->lanes;
+    const struct lane_entry *latest = NULL;
+    struct lane *holder = NULL;
 
-    while (lane != NULL &&
-           (strcmp(lane->group, group) != 0 || !lane_has_login(lane, r) ||
-            !lane_take(lane, offset, out))) {
-        lane = lane->next;
+    for (struct lane *lane = connection->lanes; lane != NULL; lane = lane->next) {
+        const bool may_hold = strcmp(lane->group, group) == 0 &&
+                              (!needs_login || lane_has_login(lane, r));
+        const struct lane_entry *entry =
+            may_hold ? lane_find_entry(lane, offset) : NULL;
+
+        if (entry != NULL && (latest == NULL || entry->added_ms > latest->added_ms)) {
+            latest = entry;
+            holder = lane;
+        }
     }
-    return lane;
+    if (holder != NULL) {
+        *out = lane_take(holder, latest);
+    }
+    return holder;
 }
 
 /* The Go client takes any response for success, and commits past the message. Its lease then
  * expires. A connection's own lanes need no login for this, as nothing is settled. */
 void remoting_send_back_rejected(struct remoting_request *r)
 {
-    const char *group = frame_text(&r->frame, "group");
-    const uint64_t offset = (uint64_t)frame_number(&r->frame, "offset", -1);
-    struct lane *lane = r->connection->lanes;
     struct lane_entry taken;
 
-    while (lane != NULL &&
-           (strcmp(lane->group, group) != 0 || !lane_take(lane, offset, &taken))) {
-        lane = lane->next;
-    }
+    (void)take_entry(r, r->connection, false, &taken);
 }
 
 /* After an error the client would send a copy. The lease brings the message back instead. */
@@ -684,11 +689,11 @@ void remoting_send_back(struct remoting_request *r)
     if (made == NULL) {
         return;
     }
-    lane = take_entry(r, r->connection, &made->taken);
+    lane = take_entry(r, r->connection, true, &made->taken);
     /* An orderly Go consumer connects anew, to the address in the record. */
     for (const struct remoting_connection *other = r->connection->server->connections;
          lane == NULL && other != NULL; other = other->next) {
-        lane = take_entry(r, other, &made->taken);
+        lane = take_entry(r, other, true, &made->taken);
     }
     if (lane == NULL) { /* it was released with its lane */
         remoting_ok(r);
