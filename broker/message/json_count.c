@@ -3,10 +3,21 @@
 
 size_t json_string_end(struct slice text, size_t at)
 {
-    for (at++; at < text.len && text.data[at] != '"'; at++) {
-        at += text.data[at] == '\\';
+    const uint8_t *quote = text.data + at;
+    const uint8_t *end = text.data + text.len;
+
+    while ((quote = memchr(quote + 1, '"', (size_t)(end - quote - 1))) != NULL) {
+        const uint8_t *before = quote - 1;
+
+        while (*before == '\\') { /* stops at the opening quote, at the latest */
+            before--;
+        }
+        /* After an odd number of backslashes, the quote is escaped. */
+        if ((quote - 1 - before) % 2 == 0) {
+            return (size_t)(quote - text.data);
+        }
     }
-    return at < text.len ? at : text.len;
+    return text.len;
 }
 
 /* Every value but the outermost follows a comma or opens a container's contents. The

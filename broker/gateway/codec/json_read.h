@@ -19,4 +19,13 @@
  * error->line is -1. */
 json_t *json_read(struct slice text, size_t flags, json_error_t *error);
 
+/* Decode the escape at the start of the text, and return its length, or 0 if there is none. A
+ * surrogate pair counts as one escape. Half of a pair is decoded as it stands. */
+size_t json_read_escape(struct slice text, uint32_t *code);
+
+static inline bool json_is_surrogate(uint32_t code)
+{
+    return code >= 0xd800 && code <= 0xdfff;
+}
+
 #endif

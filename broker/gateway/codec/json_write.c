@@ -21,8 +21,7 @@ static bool has_byte_below(uint64_t word, uint8_t bound)
     return ((word - EACH_BYTE * bound) & ~word & EACH_BYTE * 0x80) != 0;
 }
 
-/* Bytes at the start that need no escape; eight are looked at in one step. */
-static size_t plain_bytes(const char *text, size_t len)
+size_t json_plain_bytes(const char *text, size_t len)
 {
     size_t at = 0;
 
@@ -58,7 +57,7 @@ static void write_escape(struct op_buffer *out, char sign)
 static void write_escaped(struct op_buffer *out, const char *text, size_t len)
 {
     for (size_t at = 0; at < len; at++) {
-        size_t plain = plain_bytes(text + at, len - at);
+        size_t plain = json_plain_bytes(text + at, len - at);
 
         op_buffer_append(out, text + at, plain);
         at += plain;

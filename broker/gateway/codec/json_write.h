@@ -15,4 +15,7 @@
  * NULL stands for a value that found no memory, and sets out->failed. */
 void json_write(struct op_buffer *out, const json_t *value);
 
+/* The number of bytes at the start that need no escape. Looks at eight in one step. */
+size_t json_plain_bytes(const char *text, size_t len);
+
 #endif

@@ -7,14 +7,17 @@
 
 static void expect_same(const char *text, size_t len)
 {
-    for (size_t flags = 0; flags <= JSON_REJECT_DUPLICATES; flags++) {
+    static const size_t flags[] = {0, JSON_ALLOW_NUL,
+                                   JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES};
+
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         json_error_t error, expected_error;
-        json_t *expected =
-            json_loadb(text, len, flags | JSON_ALLOW_NUL, &expected_error);
-        json_t *value = json_read(slice_of(text, len), flags | JSON_ALLOW_NUL, &error);
+        json_t *expected = json_loadb(text, len, flags[i], &expected_error);
+        json_t *value = json_read(slice_of(text, len), flags[i], &error);
 
         if (expected == NULL
-                ? value != NULL || strcmp(error.text, expected_error.text) != 0
+                ? value != NULL || strcmp(error.text, expected_error.text) != 0 ||
+                      error.position != expected_error.position
                 : !json_equal(value, expected)) {
             fail_msg("jansson reads this in another way: %.*s", (int)len, text);
         }
@@ -65,6 +68,78 @@ static void long_keys_and_deep_values_are_read_alike(void **state)
         memset(text + 4 + n, ']', n);
         expect_same(text, strlen(text));
     }
+}
+
+/* Each sample ends a long string, and each of its bytes is changed in turn. */
+static void each_byte_in_a_long_string_is_read_alike(void **state)
+{
+    static const char *const samples[] = {
+        "\\n\\\\\\\"a\\\\\"}", "\\u0001\\u07ff\"}", "\\ud83d\\ude00\"}",
+        "\xc3\xbc\xed\x9f\xbf\xf4\x8f\xbf\xbf\"}", "\",\"b\":1}"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
+        char text[320];
+        size_t len =
+            (size_t)snprintf(text, sizeof text, "{\"a\":\"%256s%s", "", samples[i]);
+
+        for (size_t at = len - strlen(samples[i]); at < len; at++) {
+            char original = text[at];
+
+            expect_same(text, at);
+            for (int byte = 0; byte < 256; byte++) {
+                text[at] = (char)byte;
+                expect_same(text, len);
+            }
+            text[at] = original;
+        }
+    }
+}
+
+/* Strings of each length are keys, elements and the values of a repeated key. They consist of
+ * digits, as a placeholder does. */
+static void long_strings_keep_their_places(void **state)
+{
+    char text[2048];
+
+    (void)state;
+    for (int n = 1; n < 200; n++) {
+        int len =
+            snprintf(text, sizeof text,
+                     "{\"%0*d\" : [\"%0*d\",{\"a\":\"%0*d\\t\"}],\"b\":\"%0300d\","
+                     "\"c\":\"%0*d\",\"%c\":\"%0*d\"}",
+                     n, 1, n, 2, n, 3, 4, n, 5, n % 2 == 0 ? 'b' : 'd', n, 6);
+
+        expect_same(text, (size_t)len);
+    }
+}
+
+static size_t allocated_bytes;
+
+static void *counted_allocation(size_t bytes)
+{
+    allocated_bytes += bytes;
+    return malloc(bytes);
+}
+
+/* jansson's lexer would collect the string in a buffer of its own, and so allocate its size
+ * several times. The escapes are those at the edges of each length of UTF-8. */
+static void a_long_string_bypasses_the_lexer(void **state)
+{
+    enum { PADDING = 100000 };
+    static char text[PADDING + 200];
+    size_t len = (size_t)snprintf(
+        text, sizeof text,
+        "[\"%*s\\\"\\\\\\/\\b\\f\\n\\r\\t\xc3\xbc\\u0000\\u007f\\u0080\\u07FF\\u0800"
+        "\\ud7ff\\ue000\\uffff\\ud800\\udc00\\udbff\\udfff\"]",
+        PADDING, "");
+
+    (void)state;
+    expect_same(text, len);
+    json_set_alloc_funcs(counted_allocation, free);
+    json_decref(json_read(slice_of(text, len), JSON_ALLOW_NUL, NULL));
+    json_set_alloc_funcs(malloc, free);
+    assert_in_range(allocated_bytes, PADDING, 2 * PADDING);
 }
 
 /* Parse an array that holds `count` copies of `element`. */
@@ -164,6 +239,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_byte_at_each_place_is_read_alike),
         cmocka_unit_test(long_keys_and_deep_values_are_read_alike),
+        cmocka_unit_test(each_byte_in_a_long_string_is_read_alike),
+        cmocka_unit_test(long_strings_keep_their_places),
+        cmocka_unit_test(a_long_string_bypasses_the_lexer),
         cmocka_unit_test(the_limit_counts_values_exactly),
         cmocka_unit_test(too_many_values_build_no_tree),
         cmocka_unit_test(the_largest_request_of_each_operation_is_within_the_limit),

@@ -5,41 +5,23 @@
 #include "broker/gateway/codec/json_read.h"
 #include "proto/encoding.h"
 
-#define FLAGS        (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL)
-#define ESCAPE_BYTES 6u /* \uXXXX */
-#define REPLACEMENT  "\xef\xbf\xbd"
-
-enum surrogate { SURROGATE_NONE, SURROGATE_HIGH, SURROGATE_LOW };
+#define FLAGS       (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL)
+#define REPLACEMENT "\xef\xbf\xbd"
 
 static struct slice rest_of(struct slice text, size_t at)
 {
     return slice_of(text.data + at, text.len - at);
 }
 
-/* Which surrogate is escaped at the start of the text. */
-static enum surrogate surrogate_at(struct slice text)
-{
-    uint8_t code[2];
-
-    if (text.len < ESCAPE_BYTES || memcmp(text.data, "\\u", 2) != 0 ||
-        !encoding_from_hex(slice_of(text.data + 2, 4), code) ||
-        (code[0] & 0xf8) != 0xd8) {
-        return SURROGATE_NONE;
-    }
-    return code[0] < 0xdc ? SURROGATE_HIGH : SURROGATE_LOW;
-}
-
 /* The length of the character or escape at the start of a string's text. */
 static uint32_t next_character(struct slice text, bool *broken)
 {
-    enum surrogate first = surrogate_at(text);
     uint32_t code;
-    uint32_t len;
+    uint32_t len = (uint32_t)json_read_escape(text, &code);
 
-    if (first != SURROGATE_NONE) {
-        *broken = first != SURROGATE_HIGH ||
-                  surrogate_at(rest_of(text, ESCAPE_BYTES)) != SURROGATE_LOW;
-        return *broken ? ESCAPE_BYTES : 2 * ESCAPE_BYTES;
+    if (len > 0) {
+        *broken = json_is_surrogate(code);
+        return len;
     }
     len = text.data[0] == '\\' && text.len > 1 ? 2 : encoding_utf8_next(text, &code);
     *broken = len == 0;
