@@ -43,6 +43,7 @@ class Record(NamedTuple):
     body: bytes
     topic: str
     properties: dict[str, str]
+    born_host: str
 
 
 def frame(header: Fields, body: bytes = b"") -> bytes:
@@ -73,7 +74,8 @@ def records(data: bytes) -> list[Record]:
         text = file.read(struct.unpack(">h", file.read(2))[0]).decode()
         assert file.tell() - start == size
         properties = dict(pair.split("\1") for pair in text.split("\2") if pair)
-        found.append(Record(queue, flag, offset, physical, system, born, failures, body, topic, properties))
+        host = socket.inet_ntoa(head[48:52])
+        found.append(Record(queue, flag, offset, physical, system, born, failures, body, topic, properties, host))
     return found
 
 

@@ -891,6 +891,26 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.producer.produce("%RETRY%other", b"failed twice", j=2).code, 0)
         self.assertEqual(other.take(1)[0].failures, 0)
 
+    def test_a_forwarded_message_keeps_its_born_host_and_its_message_group(self) -> None:
+        consumer = self.consumer()
+        properties = {"RETRY_TOPIC": self.topic, "__BORNHOST": "192.0.2.7", "__SHARDINGKEY": "ann"}
+        self.assertEqual(self.producer.produce("%RETRY%g", b"forwarded", properties).code, 0)
+        self.send("own")
+        groups = {message["body"]: message.get("group") for message in api("peek", queue=self.queue)["messages"]}
+        self.assertEqual(groups, {"forwarded": "ann", "own": None})
+        hosts = {record.body: record.born_host for record in consumer.take(2)}
+        self.assertEqual(hosts, {b"forwarded": "192.0.2.7", b"own": "127.0.0.1"})
+
+    def test_a_forwarded_dead_letter_is_parked_until_it_is_retried(self) -> None:
+        consumer = self.consumer()
+        for body, due_ms in (b"was due", 1000), (b"is not due", support.FUTURE_MS):
+            properties = {"RETRY_TOPIC": self.topic, "Holdfast.Park": "true", "TIMER_DELIVER_MS": due_ms}
+            self.assertEqual(self.producer.produce("%RETRY%g", body, properties).code, 0)
+        self.assertEqual((count(self.queue, "parked"), consumer.pull()), (2, []))
+        cli("failed", "retry", self.queue, "--all")
+        first, _ = consumer.take(2)
+        self.assertEqual((first.properties["TIMER_DELIVER_MS"], first.properties.get("Holdfast.Park")), ("1000", None))
+
     def test_no_commit_acks_a_message_whose_return_was_rejected(self) -> None:
         consumer = self.consumer()
         self.send("failed", "done")

@@ -70,7 +70,9 @@ static bool add_message(struct remoting_request *r, Rmq__SendRequest *send,
     m->properties->flag = (int32_t)flag;
     m->properties->queue_id = (int32_t)number_of(r, "queueId", "e");
     m->properties->born = born_ms > 0 ? rocketmq_time(&r->c, born_ms) : NULL;
-    m->properties->born_host = r->c.visitor.host;
+    if (m->properties->born_host[0] == '\0') {
+        m->properties->born_host = r->c.visitor.host;
+    }
     send->messages[send->n_messages++] = m;
     return true;
 }
@@ -229,6 +231,14 @@ static void on_sent(struct remoting_request *r, const ProtobufCMessage *answer)
     answer_sent(r, out->entries, out->n_entries, transaction);
 }
 
+/* Of a message that is not transactional. */
+static int32_t type_of(const Rmq__Properties *p)
+{
+    return p->deliver_at != NULL ? MESSAGE_TYPE_DELAY
+           : p->group[0] != '\0' ? MESSAGE_TYPE_FIFO
+                                 : MESSAGE_TYPE_NORMAL;
+}
+
 static void publish(struct rocketmq_call *c)
 {
     struct remoting_request *r = (struct remoting_request *)c;
@@ -250,9 +260,7 @@ static void publish(struct rocketmq_call *c)
             p->group = (char *)(uintptr_t)arena_print(&r->arena, "queue-%" PRId32,
                                                       p->queue_id);
         }
-        p->type = p->deliver_at != NULL ? MESSAGE_TYPE_DELAY
-                  : p->group[0] != '\0' ? MESSAGE_TYPE_FIFO
-                                        : MESSAGE_TYPE_NORMAL;
+        p->type = type_of(p);
     }
     r->succeeded = on_sent;
     rocketmq_send_message(c);
@@ -332,9 +340,11 @@ static bool read_retry_queue(struct remoting_request *r)
     return remoting_read_retry_names(r, topic, group);
 }
 
-/* Store the message in r->names.queue. */
+/* Store the message in r->names.queue. The forwarder of docs/moving.md asks to park RocketMQ's dead
+ * letters: in the dead-letter queue they would not know the queue that a retry returns them to. */
 static void send_to_queue(struct remoting_request *r, bool is_copy)
 {
+    const char *park = is_copy ? NULL : find_property(r, RECORD_PARK);
     struct op_request request = {.op = OP_SEND, .send.count = 1};
     struct message_refusal refusal;
     const Rmq__SendRequest *send;
@@ -355,14 +365,20 @@ static void send_to_queue(struct remoting_request *r, bool is_copy)
         p->deliver_at = NULL;
         p->delay_level = 0;
     }
-    p->type = p->deliver_at != NULL ? MESSAGE_TYPE_DELAY : MESSAGE_TYPE_NORMAL;
-    p->group = "";
+    if (is_copy || p->deliver_at != NULL) {
+        p->group = "";
+    }
+    p->type = type_of(p);
     if (send->n_messages > 1) {
         rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "a retry topic takes no batch");
     } else if (!rocketmq_message_read(&r->c, send->messages[0], request.send.entries,
                                       &refusal)) {
         rocketmq_refuse(&r->c, refusal.code, "%s", refusal.why);
     } else {
+        request.send.park = park != NULL && strcmp(park, "true") == 0;
+        if (request.send.park) { /* The cluster parks no message that is delayed. */
+            request.send.entries->deliver_at.set = false;
+        }
         call_send(&r->c.call, &request, on_retry_sent);
     }
 }

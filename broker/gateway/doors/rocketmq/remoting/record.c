@@ -119,6 +119,8 @@ static bool read_property(struct rocketmq_call *c, Rmq__Message *m, char *name,
         read_keys(c, p, value);
     } else if (strcmp(name, "UNIQ_KEY") == 0) {
         p->message_id = value;
+    } else if (strcmp(name, "__BORNHOST") == 0) {
+        p->born_host = value;
     } else if (strcmp(name, "TRAN_MSG") == 0) {
         p->type = strcmp(value, "true") == 0 ? MESSAGE_TYPE_TRANSACTION : 0;
     } else if (strcmp(name, "DELAY") == 0 || strcmp(name, "TIMER_DELAY_SEC") == 0 ||
@@ -140,7 +142,8 @@ static bool read_property(struct rocketmq_call *c, Rmq__Message *m, char *name,
         return false;
     } else if (!rocketmq_message_is_system_name(name) &&
                strcmp(name, MESSAGE_TRANSACTION_ID) != 0 &&
-               strcmp(name, MESSAGE_CHECK_TIMES) != 0) {
+               strcmp(name, MESSAGE_CHECK_TIMES) != 0 &&
+               strcmp(name, RECORD_PARK) != 0) {
         if (strcmp(name, "CHECK_IMMUNITY_TIME_IN_SECONDS") == 0 &&
             signed_read(slice_text(value), &seconds) && seconds > 0) {
             p->check_after =

@@ -10,6 +10,8 @@
 
 /* RocketMQ's name for the property with a receipt. Sends do not store it. */
 #define RECORD_RECEIPT "POP_CK"
+/* With the value "true", a send to a retry topic is parked. Sends do not store it. */
+#define RECORD_PARK "Holdfast.Park"
 
 /* The delay of a level from 1 on. Higher levels than the last count as the last. */
 int64_t record_level_ms(const struct rocketmq_call *c, int64_t level);
