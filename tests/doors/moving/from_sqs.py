@@ -27,8 +27,14 @@ from jobs import Jobs, tool
 from support import OPENER, PATIENCE, Gateway, enter_temporary_folder, free_address, start_cluster, until
 
 QUEUE, DEAD = "orders.fifo", "orders-dead.fifo"
-POISON = "3:0:0:fail"
-ATTRIBUTES = {"colour": {"DataType": "String", "StringValue": "red"}}
+POISON, TWIN = "3:0:0:fail", "4:0:0:fail"  # These dead letters have the same dedup id.
+ATTRIBUTES = {
+    "colour": {"DataType": "String", "StringValue": "red"},
+    "price": {"DataType": "Number.cents", "StringValue": "1250"},
+    "seal": {"DataType": "Binary", "BinaryValue": "AP8="},
+}
+TRACE = {"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=1-5759e988-bd862e3fe1be46a994272793"}}
+TAGS = {"team": "shop", "cost centre": "a=1,b"}
 DELAY_SECONDS = 2
 PROFILES = "".join(
     f"[profile {name}]\nregion=us-east-1\naws_access_key_id=any\naws_secret_access_key=any\n" for name in ("old", "new")
@@ -48,9 +54,10 @@ class Broker:
         with OPENER.open(request, timeout=PATIENCE) as response:
             return json.loads(response.read() or "{}")
 
-    def send(self, body: str, queue: str = QUEUE) -> None:
+    def send(self, body: str, queue: str = QUEUE, **fields: object) -> None:
         sent_at.setdefault(body, time.time())
-        self.call("SendMessage", queue, MessageBody=body, MessageGroupId=body[0], MessageAttributes=ATTRIBUTES)
+        fields |= {"MessageAttributes": ATTRIBUTES, "MessageSystemAttributes": TRACE}
+        self.call("SendMessage", queue, MessageBody=body, MessageGroupId=body[0], **fields)
 
     def receive(self, queue: str, **fields: object) -> list[Any]:
         wanted = {"MaxNumberOfMessages": 10, "WaitTimeSeconds": 1, "MessageAttributeNames": ["All"]}
@@ -64,8 +71,12 @@ class Broker:
             int(json.loads(found["RedrivePolicy"])["maxReceiveCount"]),
         )
 
-    def dead_letters(self) -> list[tuple[str, Any]]:
-        return [(one["Body"], one["MessageAttributes"]) for one in self.receive(DEAD, VisibilityTimeout=1)]
+    def dead_letters(self) -> dict[str, dict[str, Any]]:
+        """All that a consumer can read of each, by its body. They can be received again at once."""
+        messages = self.receive(DEAD, AttributeNames=["All"])
+        for one in messages:
+            self.call("ChangeMessageVisibility", DEAD, ReceiptHandle=one["ReceiptHandle"], VisibilityTimeout=0)
+        return {one["Body"]: one.pop("Attributes") | one for one in messages}
 
     @contextlib.contextmanager
     def consumer(self) -> Iterator[None]:
@@ -90,25 +101,45 @@ sent_at: dict[str, float] = {}
 
 
 def fill(old: Broker) -> Producer:
-    """The old queue delays its messages, and has a dead letter and a backlog."""
+    """The old queue delays its messages, and has a backlog."""
     fifo = {"FifoQueue": "true", "ContentBasedDeduplication": "true"}
     old.call("CreateQueue", QueueName=DEAD, Attributes=fifo)
     arn = old.call("GetQueueAttributes", DEAD, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
     policy = json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 7})
     settings = {"RedrivePolicy": policy, "DelaySeconds": str(DELAY_SECONDS), "VisibilityTimeout": "300"}
-    old.call("CreateQueue", QueueName=QUEUE, Attributes=fifo | settings)
-    old.send(POISON, DEAD)
+    old.call("CreateQueue", QueueName=QUEUE, Attributes=fifo | settings, tags=TAGS)
     producer = Producer(old.send)
     producer.wait_for(30)
     return producer
 
 
+def compare(page: Page, before: dict[str, Any], after: dict[str, Any]) -> None:
+    differences = {name for name in before.keys() | after.keys() if before.get(name) != after.get(name)}
+    assert "AWSTraceHeader" in before and differences <= page.differences(), (before, after)
+
+
+def forward_dead_letters(page: Page, old: Broker, new: Broker) -> None:
+    """The twin comes for a second run, because the old queue would drop it as a duplicate of the first."""
+    before: dict[str, dict[str, Any]] = {}
+    page.repeat()
+    for body in POISON, TWIN:
+        old.send(body, DEAD, MessageDeduplicationId="same")
+        before |= old.dead_letters()
+        page.run("forward_sqs.py old")
+    after = new.dead_letters()
+    assert not old.dead_letters() and after.keys() == {POISON, TWIN}, after
+    for body in POISON, TWIN:
+        compare(page, before[body], after[body])
+    assert [after[body]["MessageDeduplicationId"] for body in (POISON, TWIN)] == ["same", before[TWIN]["MessageId"]]
+
+
 def play(old: Broker, new: Broker) -> None:
-    page = Page("From Amazon SQS", old.endpoint, new.endpoint)
+    page = Page("From Amazon SQS", OLD=old.endpoint, NEW=new.endpoint)
     page.prelude += page.take("old()")
     producer = fill(old)
     page.run("queue pause")
     assert new.settings() == old.settings()
+    assert [new.call("ListQueueTags", queue).get("Tags", {}) for queue in (QUEUE, DEAD)] == [TAGS, {}]
     with new.consumer():
         producer.move(new.send)
         # The old consumer is this late, so that every new message would overtake its backlog without the pause.
@@ -116,11 +147,14 @@ def play(old: Broker, new: Broker) -> None:
         with old.consumer():
             page.run("until")
         page.run("queue resume")
-        page.run("forward_sqs.py old")
-        assert (old.dead_letters(), new.dead_letters()) == ([], [(POISON, ATTRIBUTES)])
+        forward_dead_letters(page, old, new)
+        before = new.dead_letters()
         producer.move(old.send)
         page.run("forward_sqs.py new")
-    assert (old.dead_letters(), new.dead_letters()) == ([(POISON, ATTRIBUTES)], [])
+    after = old.dead_letters()
+    assert not new.dead_letters() and after.keys() == {POISON, TWIN}, after
+    for body in POISON, TWIN:
+        compare(page, before[body], after[body])
     producer.stop()
     with old.consumer():
         until(lambda: not jobs.faults(producer.sent).lost, "every message", interval=0.2)

@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import IO
 
 sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("lib", "doors/rocketmq")]
 from support import PATIENCE, ROOT, until
@@ -20,26 +21,35 @@ KEYS = 3
 
 
 class Page:
-    """The code blocks of one section, which run in their order. The first one names the endpoints, and is replaced."""
+    """The code blocks of one section, which run in their order. The first one sets variables, and is replaced."""
 
-    def __init__(self, heading: str, old: str, new: str) -> None:
-        section = (ROOT / "docs/moving.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
-        endpoints, *self.blocks = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
-        assert re.fullmatch(r"OLD=\S+\nNEW=\S+\n", endpoints), endpoints
-        self.prelude = f"set -eo pipefail\nOLD={old}\nNEW={new}\n"
+    def __init__(self, heading: str, **variables: str) -> None:
+        self.text = (ROOT / "docs/moving.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        example, *self.blocks = re.findall(r"```sh\n(.*?)```", self.text, re.DOTALL)
+        assert [line.split("=")[0] for line in example.splitlines()] == list(variables), example
+        self.prelude = "set -eo pipefail\n" + "".join(f'{name}="{value}"\n' for name, value in variables.items())
         shutil.copytree(ROOT / "docs/examples/move", ".", dirs_exist_ok=True)
+
+    def repeat(self) -> None:
+        """The next block will run twice."""
+        self.blocks.insert(0, self.blocks[0])
 
     def take(self, words: str) -> str:
         block = self.blocks.pop(0)
         assert words in block, (words, block)
         return block
 
-    def run(self, words: str) -> None:
-        subprocess.run(["bash", "-c", self.prelude + self.take(words)], check=True, timeout=3 * PATIENCE)
+    def run(self, words: str, output: IO[str] | None = None) -> None:
+        script = self.prelude + self.take(words)
+        subprocess.run(["bash", "-c", script], stdout=output, stderr=output, check=True, timeout=3 * PATIENCE)
 
-    def start(self, words: str) -> contextlib.ExitStack:
-        """For a block that leaves programs running. They end when the result is closed."""
-        script = f"{self.prelude}trap : TERM\n{self.take(words)}wait || wait"
+    def differences(self) -> set[str]:
+        """The fields in the first column of the section's table."""
+        return {name for cell in re.findall(r"^\|(.*?)\|", self.text, re.MULTILINE) for name in cell.split("`")[1::2]}
+
+    def start(self, words: str, first: str = "") -> contextlib.ExitStack:
+        """For a block that leaves programs running, after the commands in `first`. They end when the result is closed."""
+        script = f"{self.prelude}{first}\ntrap : TERM\n{self.take(words)}wait || wait"
         shell = subprocess.Popen(["bash", "-c", script], start_new_session=True)
         running = contextlib.ExitStack()
         running.callback(shell.wait)

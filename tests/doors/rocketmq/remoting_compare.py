@@ -381,17 +381,18 @@ def play(server: str, admin: Agent, scenario: Scenario, client: str, stream: boo
         return r.faults(), seconds
 
 
-def start_rocketmq(stack: contextlib.ExitStack) -> None:
+def start_rocketmq(stack: contextlib.ExitStack, broker: str = "broker.BrokerStartup -c broker.conf") -> None:
+    """`broker` is the program that runs the broker, with its arguments."""
     settings = f"brokerName=only brokerIP1=127.0.0.1 brokerIP2=127.0.0.1 namesrvAddr={ROCKETMQ}"
     settings += " mappedFileSizeCommitLog=67108864 mappedFileSizeConsumeQueue=60000 diskMaxUsedSpaceRatio=95"
     settings += " brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=60000"  # the machine may be busy
     Path("broker.conf").write_text(settings.replace(" ", "\n"))
     opens = [f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in ("java.nio", "sun.nio.ch", "jdk.internal.ref")]
-    for program in "namesrv.NamesrvStartup", "broker.BrokerStartup -c broker.conf":
+    for program in "namesrv.NamesrvStartup", broker:
         log = Path(program.split(".")[0] + ".log")
         command = [*java("rocketmq-server"), *opens, *f"org.apache.rocketmq.{program}".split()]
         stack.callback(subprocess.Popen(command, stdout=stack.enter_context(log.open("w"))).kill)
-        until(lambda log=log: "boot success" in log.read_text(), program)
+        until(lambda log=log: "success" in log.read_text(), program)
     wait_for_route("TBW102")
 
 

@@ -11,6 +11,10 @@
       <version>5.3.3</version>
     </dependency>
     <dependency>
+      <groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-proxy</artifactId>
+      <version>5.3.3</version>
+    </dependency>
+    <dependency>
       <groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-tools</artifactId>
       <version>5.3.3</version>
     </dependency>
