@@ -275,7 +275,7 @@ class Hints(unittest.TestCase):
             self.assertIn("write 'eu' for a string", tool(subscribe, "--where", where, code=1).stderr)
         for where in ("region = 'a = eu'", "region = [eu]", "paid = TRUE", "spent > budget"):
             self.assertEqual(tool(subscribe, "--where", where).stderr, "")
-        self.assertIn("--where", tool(subscribe, "--filter", "region=eu").stderr)
+        self.assertIn("--where", tool(subscribe, "--filter", "region=eu", code=1).stderr)
 
     def test_a_prepared_message_shows_its_next_check(self):
         tool("topic create pending")

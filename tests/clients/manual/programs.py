@@ -60,7 +60,7 @@ def python(sample: Sample) -> Program:
 
 def command_of_a_worker(sample: Sample) -> Program:
     """The blocks of the page that write a script come first."""
-    (line,) = re.findall(r"holdfast worker .*?(?= *&?$)", sample.text, re.MULTILINE)
+    (line,) = re.findall(r"holdfast worker (?:'[^']*'|[^'\n])*?(?= *&?$)", sample.text, re.MULTILINE)
     scripts = "".join(block.text for block in blocks(sample.path) if block.text.startswith("cat >"))
     return Program("cli", line, build=f"mkdir build\n{scripts}", seed=send(line.split()[2]), ending=None)
 
@@ -152,6 +152,7 @@ def application(name: str):
 SPECIAL = [
     ("docs/recipes.md", "def build_report", changed(ending="reject")),
     ("docs/recipes.md", "class ErrorTracker", changed(ending="fail", prints="reported ZeroDivisionError")),
+    ("docs/jobs.md", "job checkpoint", changed(ending="ack")),  # Its first run fails on purpose.
     ("docs/customers.md", "def sync", changed(seed=send("sync/free") + "; holdfast queue create sync/pro")),
     ("docs/clients/python.md", "client.serve(", changed(seed=send("mail"))),
     ("docs/examples/job-page.mjs", "", changed(seed=send("reports", '{"pages": 2}'))),
@@ -198,6 +199,7 @@ NOT_RUN = [
     ("docs/client.md", "hf_send(", "It only sends."),
     ("docs/sqs.md", "class Send", "It only sends."),
     ("docs/customers.md", "def add_endpoint", "It only creates push targets and sends."),
+    ("docs/jobs.md", "--pause-group", "It only releases its job, so no run ends; cluster/jobs.py runs it."),
     ("docs/outbox.md", "def run_job", "It only sends a job, and waits for it."),
     ("docs/clients/java.md", "class OrdersTest", "It is a unit test of a handler that is not shown."),
     ("docs/clients/javascript.md", "node:test", "It is a unit test, whose handler only records."),
