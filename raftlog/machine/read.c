@@ -915,7 +915,17 @@ void read_peek_ranges(const struct queue *q, const struct op_peek *op, struct pl
     uint8_t from[DUE_KEY_BYTES];
     struct range r;
 
-    if (op->retry || !range_of(q, op->state, &r)) {
+    if (!range_of(q, op->state, &r)) {
+        return;
+    }
+    if (op->retry) {
+        const struct slice due =
+            op->cursor.len == DUE_KEY_BYTES
+                ? op->cursor
+                : due_key(from, q->number, LANE_SCHEDULED, op->from.set ? op->from.value : 0, 0);
+
+        place_ranges_add(out, q, TREE_RETRYING,
+                         retrying_key_of_due((uint8_t[RETRYING_KEY_BYTES]){0}, due));
         return;
     }
     if (op->state == MESSAGE_READY && op->group.len > 0) { /* Those that have left their group. */
