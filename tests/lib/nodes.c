@@ -324,6 +324,7 @@ uint64_t nodes_agree(struct nodes *n)
     uint64_t index;
     uint64_t value = 0;
     uint64_t i;
+    int rc;
 
     nodes_wait(n, all_level(n, &index));
     for (i = 1; i <= n->count; i++) {
@@ -331,7 +332,9 @@ uint64_t nodes_agree(struct nodes *n)
             continue;
         }
         d.done = false;
-        assert_int_equal(raftlog_digest(n->node[i].r, on_digest, &d), HF_OK);
+        /* The node may still be busy with the comparison that precedes a refill. */
+        nodes_wait(n, (rc = raftlog_digest(n->node[i].r, on_digest, &d)) != HF_E_CONFLICT);
+        assert_int_equal(rc, HF_OK);
         nodes_wait(n, d.done);
         assert_int_equal(d.status, HF_OK);
         assert_int_equal(d.index, index);

@@ -768,7 +768,13 @@ static void expressions_choose_among_queues(void **state)
 
     topic_with(r, "t", "large", "paid", "rest");
     subscribe_where(r, "large", "", "amount > 100 AND KEYS = 'k k2'", false);
-    subscribe_where(r, "paid", "|a || paid", "amount > 10", false);
+    reply = rig_apply(r, &(struct op_request){.op = OP_TOPIC_SUBSCRIBE,
+                                              .topic_subscribe = {.topic = slice_text("t"),
+                                                                  .queue = slice_text("paid"),
+                                                                  .filter = slice_text("|a || paid"),
+                                                                  .where = slice_text("amount > 10"),
+                                                                  .force = true}});
+    assert_int_equal(reply->error.status, HF_OK); /* The tag "|a" needs force. */
     subscribe_where(r, "rest", "", "amount >= 0", true);
     reply = subscribe_where(r, "large", "", "amount > 'x'", false);
     assert_int_equal(reply->error.status, HF_E_INVALID_ARGUMENT);
