@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """What the history of a RocketMQ topic costs, on three nodes.
 
-usage: HOLDFAST_BUILD=build tests/bench/late_groups.py absent [GROUPS] | late [MESSAGES] | search [MESSAGES]
-                                                       | tags [rocketmq]
+usage: HOLDFAST_BUILD=build tests/bench/late_groups.py absent [GROUPS] | late [MESSAGES] | search [MESSAGES [NODES]]
+                                                       | sends OTHER_BUILD | tags [rocketmq]
 
 absent   the bytes and the CPU time of sends to a topic with one group, without and with 2,000 absent groups
 late     a new group consumes a history of a million messages, while another queue is probed
-search   `holdfast topic search` looks for the first of a million messages, while another queue is probed. It runs on a
-         terminal, and is interrupted once
+search   the requests and the time of searches by key and by each id among ten million messages. Then another queue is
+         probed during searches, and a listing on a terminal is interrupted
+sends    a million sends with a key and an id, in batches, to this build and to another, such as the last release
 tags     ten groups with one tag each consume 20,000 messages of 200 bytes: the growth of the store, and the CPU time.
          With `rocketmq`, the same messages go to a real RocketMQ, whose store does not depend on its groups.
 """
@@ -34,17 +35,21 @@ from remoting_rules import Consumer, address, count
 
 # isort: split
 import remoting
-from support import api, cli, enter_temporary_folder, local_cluster, node_metrics, start_cluster, until
+from support import BUILD, api, cli, enter_temporary_folder, local_cluster, node_metrics, start_cluster, until
 
 SENDS = 3000
 BATCH = 1000
+ROUND = 20 * BATCH
+ROUNDS = 50
+SEARCHES = 5
+MOST_REQUESTS = 20
 TAGS = 10
 TAGGED = 20_000
 
 
-def cpu_seconds() -> float:
+def cpu_seconds(folder: str = "cluster") -> float:
     """Of all nodes."""
-    pids = [file.read_text().strip() for file in Path("cluster").glob("n*/pid")]
+    pids = [file.read_text().strip() for file in Path(folder).glob("n*/pid")]
     threads = [file for pid in pids for file in Path(f"/proc/{pid}/task").glob("*/schedstat")]
     return sum(int(file.read_text().split()[0]) for file in threads) / 1e9
 
@@ -142,21 +147,70 @@ def probe_during(what: str, work: Callable[[], object]) -> None:
     print(f"{what}: {time.monotonic() - start:.1f} s; {len(times)} sends to another queue: {figures}")
 
 
+def keyed_batch(first: int) -> bytes:
+    numbers = range(first, first + BATCH)
+    return remoting.batch((b"%0200d" % n, {"UNIQ_KEY": f"7F{n:030X}", "KEYS": f"order-{n}"}) for n in numbers)
+
+
+def search_whole_history(terms: dict[str, str]) -> tuple[int, int, float]:
+    """Returns the matches, the requests and the milliseconds."""
+    start = time.monotonic()
+    matches, requests, page = 0, 0, {"cursor": None}
+    while "cursor" in page:
+        page = api("topic-search", topic="kept", newest_first=True, cursor=page["cursor"], **terms)
+        matches, requests = matches + len(page.get("messages", [])), requests + 1
+    return matches, requests, 1000 * (time.monotonic() - start)
+
+
 def measure_search(total: int) -> None:
     cli("queue", "create", "other")
     producer = remoting.Connection(address())
+    offset_ids = {total: f"{1:016X}{2**40:016X}"}
     for at in range(0, total, BATCH):
-        messages = ((b"%0200d" % n, {"UNIQ_KEY": f"7F{n:030X}", "KEYS": f"order-{n}"}) for n in range(at, at + BATCH))
-        assert producer.produce("kept", remoting.batch(messages), m="true").code == 0
-    first = 0
-
-    def search(*words: str) -> None:
-        assert f"{first:0200d}" in cli("topic", "search", "kept", *words)
-
+        ids = producer.produce("kept", keyed_batch(at), m="true").fields["msgId"].split(",")
+        offset_ids |= {0: ids[0]} if at == 0 else {}
+        offset_ids[total - 1] = ids[-1]
+    assert api("topic-show", topic="kept")["topics"][0]["history_messages"] == total
+    for place, number in ("the oldest", 0), ("the newest", total - 1), ("an absent one", total):
+        for way, terms in (
+            ("key", {"key": f"order-{number}"}),
+            ("id", {"producer_id": f"7F{number:030X}"}),
+            ("offset id", {"producer_id": offset_ids[number]}),
+        ):
+            seconds = cpu_seconds()
+            matches, requests, times = zip(*(search_whole_history(terms) for _ in range(SEARCHES)), strict=True)
+            cpu_ms = 1000 * (cpu_seconds() - seconds) / SEARCHES
+            figures = f"median {statistics.median(times):.0f} ms, slowest {max(times):.0f} ms, {cpu_ms:.0f} ms of CPU"
+            print(f"{place} by {way}: {max(requests)} requests; {figures}", flush=True)
+            assert set(matches) == {int(number < total)}
+            assert max(requests) <= MOST_REQUESTS
     interrupt_search("topic", "search", "kept", "--limit", str(total))
     probe_during("no search", lambda: time.sleep(5))
-    probe_during("3 searches by key", lambda: [search("--key", f"order-{first}") for _ in range(3)])
-    probe_during("3 searches by id", lambda: [search(f"7F{first:030X}") for _ in range(3)])
+    probe_during("100 searches", lambda: [search_whole_history({"key": "order-0"}) for _ in range(100)])
+
+
+def compare_sends(other_build: Path) -> None:
+    """The two clusters take turns, so that a change of the machine's speed affects both."""
+    producers, rounds = {}, {"other": [], "this": []}
+    for name, programs in ("other", other_build), ("this", BUILD):
+        os.environ["CLUSTER_DIR"] = name
+        unittest.addModuleCleanup(local_cluster, "stop", "--dir", Path(name).resolve())
+        start_cluster(programs=programs)
+        cli("topic", "create", "kept")
+        cli("group", "create", "kept", "g")
+        producers[name] = remoting.Connection(address())
+    for number in range(ROUNDS):
+        batches = [keyed_batch(first) for first in range(number * ROUND, (number + 1) * ROUND, BATCH)]
+        for name in sorted(rounds, reverse=number % 2 == 1):
+            seconds, start = cpu_seconds(name), time.monotonic()
+            for batch in batches:
+                assert producers[name].produce("kept", batch, m="true").code == 0
+            rounds[name].append((time.monotonic() - start, cpu_seconds(name) - seconds))
+    for name, results in rounds.items():
+        seconds, cpu = map(statistics.median, zip(*results, strict=True))
+        print(
+            f"{name} build: {ROUND / seconds:.0f} sends a second, {1e6 * cpu / ROUND:.2f} us of the nodes' CPU for each"
+        )
 
 
 def send_tagged(server: str) -> None:
@@ -220,20 +274,24 @@ def measure_tags_on_rocketmq() -> None:
         )
 
 
-def main(what: str, number: str = "") -> None:
+def main(what: str, number: str = "", nodes: str = "3") -> None:
     if number == "rocketmq":
         enter_namespace()
         measure_tags_on_rocketmq()
         return
+    other_build = Path(number).resolve()
     enter_temporary_folder()
     atexit.register(unittest.doModuleCleanups)
-    start_cluster()
+    if what == "sends":
+        compare_sends(other_build)
+        return
+    start_cluster("--nodes", nodes)
     cli("cluster", "upgrade")
     if what == "absent":
         measure_sends("alone", 0)
         measure_sends("crowded", int(number or 2000))
     elif what == "search":
-        measure_search(int(number or 1_000_000))
+        measure_search(int(number or 10_000_000))
     elif what == "tags":
         measure_tags()
     else:
