@@ -1752,7 +1752,7 @@ struct op_explain {
     bool has_id;
     struct message_id id; /* id of the message; not together with `key` */
     /* the first message that was sent with this key, in the queue or else among its
-     * dead letters; 1..LIMIT_KEY bytes */
+     * dead letters; 1..16384 bytes */
     struct slice key;
     /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
     struct slice cursor;

@@ -3107,7 +3107,7 @@ static const struct field op_explain_fields[] = {
      .offset_more = offsetof(struct op_explain, has_id), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "id of the message; not together with `key`"},
     {.number = FIELD_KEY, .kind = KIND_TEXT,
-     .offset = offsetof(struct op_explain, key), .low = 1, .high = LIMIT_KEY,
+     .offset = offsetof(struct op_explain, key), .low = 1, .high = 16384,
      .meaning = "the first message that was sent with this key, in the queue or else among its dead letters"},
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_explain, cursor), .high = LIMIT_CURSOR,

@@ -480,7 +480,8 @@ int tool_group_resend(struct tool *t)
     if (t->json) {
         tool_print(json_pack("{s:s, s:s}", "queue", g.queue, "id", room));
     } else {
-        printf("%s: resent %s\n", g.queue, room);
+        printf("%s: queued %s again; a consumer's filter still applies to it\n",
+               g.queue, room);
     }
     return TOOL_DONE;
 }

@@ -8,6 +8,8 @@
 #include "proto/slice.h"
 
 #define NOTE_ROCKETMQ "rocketmq"
+/* A timer has this key if its note has keys that its record lacks. */
+#define ROCKETMQ_MORE_KEYS "rocketmq.more-keys"
 
 /* The note among a message's encoded attributes, from which it is borrowed. It may be absent. */
 struct slice rocketmq_note_find(struct slice attributes);

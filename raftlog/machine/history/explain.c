@@ -678,7 +678,9 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
                                 .bundles = x.q->bundles,
                                 .dead = x.q->parked + x.q->dead_away};
     if (op->has_id || op->key.data != NULL) {
-        explain_job(&x, op);
+        if (op->key.len <= LIMIT_KEY) { /* No index has a longer one. */
+            explain_job(&x, op);
+        }
         if (out->reason == EXPLAIN_UNKNOWN && !explain_by_search(&x, op)) {
             return refuse(arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                           "the cursor is not valid for this request");

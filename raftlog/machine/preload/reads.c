@@ -517,7 +517,9 @@ static void walk_explain(struct reads *r, struct queue *q, const struct op_expla
 {
     struct search s;
 
-    walk_job(r, q, op->id.low, op->key);
+    if (op->key.len <= LIMIT_KEY) {
+        walk_job(r, q, op->id.low, op->key);
+    }
     if (search_may_help(r->m, q, op) && search_open_queue(&s, r->m, q, op)) {
         walk_search(r, &s, 1);
     }

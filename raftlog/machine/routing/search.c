@@ -296,7 +296,8 @@ bool search_may_help(struct machine *m, const struct queue *q,
         op->has_id ? sent_ms > m->now_ms || !outcome_id_matches(m, op->id, sent_ms)
                    : rocketmq_note_is_id(op->key);
 
-    return is_foreign || op->cursor.len > 0 || backfill_whole_topic(m, q).data != NULL;
+    return is_foreign || op->key.len > LIMIT_KEY || op->cursor.len > 0 ||
+           backfill_whole_topic(m, q).data != NULL;
 }
 
 static bool parse_id(struct slice text, struct message_id *id)
@@ -480,11 +481,18 @@ static uint64_t first_timer(const struct search *s, const struct queue *q,
 {
     const uint64_t keyed = first_with_key(s, q, s->key, from_id);
     const uint64_t named = first_with_key(s, q, s->id_text, from_id);
+    const uint64_t marked =
+        s->key.data != NULL
+            ? first_with_key(s, q, slice_text(ROCKETMQ_MORE_KEYS), from_id)
+            : UINT64_MAX;
+    const uint64_t published = s->published >= from_id ? s->published : UINT64_MAX;
+    const uint64_t by_key = MIN(keyed, marked);
+    const uint64_t by_id = MIN(named, published);
 
-    return MIN(MIN(keyed, named), s->published >= from_id ? s->published : UINT64_MAX);
+    return MIN(by_key, by_id);
 }
 
-/* The index of keys is read only forwards, so this bisects the ids. */
+/* The index of keys is read only forwards. So this takes growing steps back, and then bisects the ids. */
 static uint64_t last_timer(const struct search *s, const struct queue *q,
                            uint64_t below)
 {
@@ -493,8 +501,9 @@ static uint64_t last_timer(const struct search *s, const struct queue *q,
     if (last >= below) {
         return UINT64_MAX;
     }
-    while (last + 1 < below) {
-        const uint64_t middle = last + ((below - last) / 2);
+    for (uint64_t step = 1; last + 1 < below; step *= 2) {
+        step = MIN(step, (below - last) / 2);
+        const uint64_t middle = below - step;
         const uint64_t id = first_timer(s, q, middle);
 
         if (id < below) {

@@ -20,10 +20,10 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "lib"))
 import frames
 import remoting
 import support
-from remoting_rules import MANUAL, Consumer, address, bodies, count, logged
+from remoting_rules import MANUAL, Consumer, address, bodies, count, logged, other_gateway
 from support import api, cli, rows, until
 
-QUERY_MESSAGE, VIEW_MESSAGE, NOT_FOUND = 12, 33, 22
+QUERY_MESSAGE, VIEW_MESSAGE, NOT_FOUND = 12, remoting.VIEW_MESSAGE, 22
 STEP = 1024  # The messages that one request visits.
 OF_RELEASE_0_7 = ("retain_acked=3d", "retain_acked_bytes=1GiB", "retain_acked_low_disk=delete")
 dice = random.Random(int(os.environ.get("HOLDFAST_SEED", "1")))
@@ -336,10 +336,87 @@ class Lookups(unittest.TestCase):
         place = {"offset": int(offset[16:], 16)}
         [record] = remoting.records(self.connection.call(VIEW_MESSAGE, place | {"topic": self.topic}).body)
         self.assertEqual((record.properties["UNIQ_KEY"], record.physical_offset), (unique, place["offset"]))
-        self.assertEqual(self.connection.call(VIEW_MESSAGE, place).code, remoting.UNSUPPORTED)
         api("topic-create", topic="without-history")
         self.assertIn("keeps no history", self.query("k", topic="without-history").remark)
         self.assertTrue(logged("a lookup has failed", "topic=without-history"))
+
+    def test_a_view_without_a_topic_finds_the_message_in_any_topic(self) -> None:
+        for topic in self.topic, "space%of-a-namespace":
+            for properties in {}, {"TIMER_DELAY_SEC": 3600}:
+                unique = new_id()
+                offset = self.connection.produce(topic, b"x", properties | {"UNIQ_KEY": unique}).fields["msgId"]
+                response = self.connection.call(VIEW_MESSAGE, {"offset": int(offset[16:], 16)})
+                [record] = remoting.records(response.body)
+                self.assertEqual((record.topic, record.properties["UNIQ_KEY"]), (topic, unique))
+        self.assertIn("no such message", self.connection.call(VIEW_MESSAGE, {"offset": 2**40}).remark)
+
+    def test_an_offset_id_has_the_advertised_address(self) -> None:
+        """The client 4.9 connects to that address for a view."""
+        with other_gateway("--remoting-advertise", "127.0.0.9:77"):
+            self.connection = self.enterContext(contextlib.closing(remoting.Connection(address(4))))
+            _, offset = self.send("x", KEYS="k")
+            self.assertEqual([offset[:16], self.query("k").body[64:72].hex().upper()], ["7F0000090000004D"] * 2)
+
+    def test_a_query_by_id_returns_every_copy(self) -> None:
+        unique, _ = self.send("first")
+        self.fill(2 * STEP)
+        self.send("second", UNIQ_KEY=unique)
+        response = self.query(unique, _UNIQUE_KEY_QUERY="true")
+        self.assertEqual(bodies(remoting.records(response.body)), ["first", "second"])
+
+    def test_a_query_by_id_does_not_visit_a_long_history_without_filters_for_more_copies(self) -> None:
+        """A message with this many keys has no filter, like one from before level 11."""
+        unique, _ = self.send("first")
+        unfiltered = remoting.batch([(b"x", {"KEYS": " ".join(map(str, range(240)))})] * 128)
+        for _ in range(3 * STEP // 128):
+            self.assertEqual(self.connection.produce(self.topic, unfiltered, m="true").code, 0)
+        self.assertEqual(bodies(remoting.records(self.query(unique, _UNIQUE_KEY_QUERY="true").body)), ["first"])
+        self.send("second", UNIQ_KEY=unique)
+        self.assertEqual(bodies(remoting.records(self.query(unique, _UNIQUE_KEY_QUERY="true").body)), ["second"])
+
+    def test_a_timer_is_found_by_each_of_its_keys(self) -> None:
+        messages = {"many": [f"k{n}" for n in range(10)], "long": ["short", "k" * 200], "few": list("abcdefg")}
+        for body, keys in messages.items():
+            self.send(body, KEYS=" ".join(keys), TIMER_DELAY_SEC=3600)
+        for body, keys in messages.items():
+            for key in keys:
+                self.assertEqual((self.search("--key", key), self.reason("--key", key)), ([body], "topic_timer"), key)
+        self.assertEqual(self.reason("--key", "k10"), "unknown")
+
+    def test_explain_takes_a_key_that_no_index_has(self) -> None:
+        key = "k" * 16384
+        self.send("x", KEYS=key)
+        self.assertEqual([self.reason("--key", key), self.reason("--key", key[1:])], ["no_consumer", "unknown"])
+        consume(self.queue, "reject")
+        self.assertEqual(self.reason("--key", key, queue="dlq:g"), "no_consumer")
+
+    def test_a_scheduled_message_is_stored_when_it_is_due(self) -> None:
+        consumer = Consumer(self.connection, self.topic)
+        due_ms = int(time.time() * 1000) + 1500
+        self.send("x", KEYS="k", TIMER_DELIVER_MS=due_ms)
+        [delivered] = consumer.take(1)
+        [found] = remoting.records(self.query("k").body)
+        self.assertGreaterEqual(min(delivered.stored, found.stored), due_ms)
+        self.assertEqual(self.query("k", beginTimestamp=found.stored, endTimestamp=found.stored).code, 0)
+
+    def test_a_client_queries_the_retries_of_its_group_in_all_topics(self) -> None:
+        unique = {}
+        for self.topic, group in ("pay", "till"), ("refund", "till"), ("stock", "untill"), ("space/pay", "till"):
+            cli("topic", "create", self.topic)
+            cli("group", "create", self.topic, group)
+            queue, self.topic = f"{self.topic}:{group}", self.topic.replace("/", "%")
+            unique[self.topic], _ = self.send(self.topic, KEYS="k")
+            consume(queue, "fail", delay="1h")
+            self.send("has not failed", KEYS="k")
+
+        def retries(group: str, key: str, **fields: object) -> list[tuple[bytes, int]]:
+            found = remoting.records(self.query(key, topic=f"%RETRY%{group}", **fields).body)
+            return sorted((record.body, record.failures) for record in found)
+
+        self.assertEqual(retries("till", "k"), [(b"pay", 1), (b"refund", 1)])
+        self.assertEqual(retries("space%till", "k"), [(b"space%pay", 1)])
+        self.assertEqual(retries("till", unique["pay"], _UNIQUE_KEY_QUERY="true"), [(b"pay", 1)])
+        self.assertEqual(retries("till", "k", endTimestamp=1) + retries("nobody", "k"), [])
 
     def test_a_client_queries_dead_letters(self) -> None:
         self.fill(STEP + 128)
@@ -347,8 +424,9 @@ class Lookups(unittest.TestCase):
         consume(self.queue, "reject")
         for key, is_unique in ("dead", "false"), (unique, "true"):
             response = self.query(key, topic="%DLQ%g", _UNIQUE_KEY_QUERY=is_unique)
-            self.assertEqual(bodies(remoting.records(response.body)), ["poison"])
+            self.assertEqual([(one.body, one.failures) for one in remoting.records(response.body)], [(b"poison", 1)])
             self.assertEqual(self.query(new_id(), topic="%DLQ%g", _UNIQUE_KEY_QUERY=is_unique).code, NOT_FOUND)
+        self.assertEqual(self.query("dead", topic="%DLQ%g", endTimestamp=1).code, NOT_FOUND)
 
     def test_the_commands_of_the_manual_work(self) -> None:
         self.topic = "orders"

@@ -18,6 +18,7 @@ ILLEGAL_MESSAGE, NO_PERMISSION, NO_TOPIC, NO_MESSAGE, ILLEGAL_FILTER = 13, 16, 1
 OFFSET_MOVED, UNLOCK, RUNNING_INFO, LITE_PULL = 21, 42, 307, 361
 NO_OFFSET, SEARCH_OFFSET = 22, 29
 MAX_OFFSET, MIN_OFFSET, UPDATE_GROUP, TOPICS, TOPIC_CONFIGURATION = 30, 31, 200, 206, 351
+VIEW_MESSAGE = 33
 RESPONSE, ONE_WAY = 1, 2
 COMMIT, ROLLBACK = 8, 12
 NUMBERS = itertools.count(1)
@@ -39,6 +40,7 @@ class Record(NamedTuple):
     physical_offset: int
     system_flag: int
     born: int
+    stored: int
     failures: int
     body: bytes
     topic: str
@@ -68,14 +70,14 @@ def records(data: bytes) -> list[Record]:
     found, file = [], io.BytesIO(data)
     while head := file.read(88):
         start = file.tell() - len(head)
-        size, queue, flag, offset, physical, system, born, failures, length = struct.unpack(">I8xiiqqiq24xi8xI", head)
+        size, *numbers, length = struct.unpack(">I8xiiqqiq8xq8xi8xI", head)
         body = file.read(length)
         topic = file.read(file.read(1)[0]).decode()
         text = file.read(struct.unpack(">h", file.read(2))[0]).decode()
         assert file.tell() - start == size
         properties = dict(pair.split("\1") for pair in text.split("\2") if pair)
         host = socket.inet_ntoa(head[48:52])
-        found.append(Record(queue, flag, offset, physical, system, born, failures, body, topic, properties, host))
+        found.append(Record(*numbers, body, topic, properties, host))
     return found
 
 

@@ -1039,6 +1039,19 @@ class Keys(unittest.TestCase):
         cli("user", "grant", "looker", "t:g", "manage")
         self.assertTrue(succeeds("group", "resend", "t", "g", kept))
 
+    def check_that_a_view_without_a_topic_needs_the_permission_on_it(self) -> None:
+        cli("user", "create", "viewer", "--no-password")
+        for topic in "a-readable", "z-unreadable":
+            cli("topic", "create", topic)
+            cli("user", "grant", "viewer", topic, "send")
+        cli("user", "grant", "viewer", "a-readable", "send", "receive")
+        with contextlib.closing(Connection(address(4), self.create_key("viewer"))) as c:
+            for topic, expected in ("a-readable", ["x"]), ("z-unreadable", []):
+                response = c.call(
+                    remoting.VIEW_MESSAGE, {"offset": int(c.produce(topic, b"x").fields["msgId"][16:], 16)}
+                )
+                self.assertEqual(bodies(remoting.records(response.body)), expected)
+
     def test_a_key_has_the_permissions_of_its_user(self) -> None:
         saved = dict(os.environ)
         self.addCleanup(lambda: (os.environ.clear(), os.environ.update(saved)))
@@ -1082,6 +1095,7 @@ class Keys(unittest.TestCase):
             self.check_that_a_second_group_gets_copies_with_the_grants_of_the_manual()
             self.check_that_a_compressed_message_is_given_up_with_only_receive(key)
             self.check_that_the_history_needs_the_permission_to_look_into_a_group()
+            self.check_that_a_view_without_a_topic_needs_the_permission_on_it()
 
 
 if __name__ == "__main__":

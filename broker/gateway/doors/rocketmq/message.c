@@ -10,6 +10,7 @@
 #include "proto/encoding.h"
 #include "proto/limits.h"
 #include "proto/receipt.h"
+#include "raftlog/rules/rocketmq_note.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -189,26 +190,33 @@ static bool check_properties_size(const Rmq__Message *m, const Rmq__Properties *
 }
 
 /* Those that the cluster finds messages by, 8 at most. A scheduled one can be recalled by
- * its id. */
+ * its id. Timers are searched only by these keys, so one more says that the note has others. */
 static struct slice read_keys(struct rocketmq_call *c, const Rmq__Properties *p)
 {
     struct op_buffer b = {0};
     struct slice keys[LIMIT_KEYS], packed = {0};
     uint32_t count = 0;
+    bool has_more = false;
 
     if (p->deliver_at != NULL && p->message_id[0] != '\0') {
         keys[count++] = slice_text(p->message_id);
     }
-    for (size_t i = 0; i < p->n_keys && count < LIMIT_KEYS; i++) {
+    for (size_t i = 0; i < p->n_keys; i++) {
         size_t len = strlen(p->keys[i]);
-        bool known = len == 0 || len > LIMIT_KEY;
+        bool known = len == 0;
 
         for (uint32_t k = 0; k < count && !known; k++) {
             known = slice_equal(keys[k], slice_text(p->keys[i]));
         }
-        if (!known) {
+        if (!known && (len > LIMIT_KEY || count == LIMIT_KEYS)) {
+            has_more = true;
+        } else if (!known) {
             keys[count++] = slice_text(p->keys[i]);
         }
+    }
+    if (has_more && p->deliver_at != NULL) {
+        count -= count == LIMIT_KEYS;
+        keys[count++] = slice_text(ROCKETMQ_MORE_KEYS);
     }
     if (count > 0) {
         pack_array(&b, count);
@@ -533,6 +541,18 @@ static Rmq__DeadLetter *origin_of(struct rocketmq_call *c, const struct op_messa
     return origin;
 }
 
+/* RocketMQ stores a scheduled message again when it is due, and queries go by that time. Only the copy
+ * in a history knows exactly when it was routed. */
+static int64_t stored_ms_of(const struct op_message *m, const Rmq__Properties *p)
+{
+    const int64_t due_ms = p->deliver_at != NULL ? rocketmq_ms(p->deliver_at) : 0;
+
+    if (m->acked_at != 0) {
+        return m->acked_at;
+    }
+    return due_ms > m->sent_at && due_ms <= m->first_received_at ? due_ms : m->sent_at;
+}
+
 Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_message *m,
                                     Rmq__Resource *topic)
 {
@@ -563,8 +583,8 @@ Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_mes
     p->tag = rocketmq_text(c, view.tag);
     p->group = rocketmq_text(c, view.group);
     p->digest = c->respond == NULL ? digest_of(c, m->body) : NULL;
-    p->stored = rocketmq_time(c, m->sent_at);
-    p->born = p->born != NULL ? p->born : p->stored;
+    p->stored = rocketmq_time(c, stored_ms_of(m, p));
+    p->born = p->born != NULL ? p->born : rocketmq_time(c, m->sent_at);
     p->attempt = (int32_t)m->deliveries;
     p->offset = (int64_t)(m->id.low & INT64_MAX);
     p->dead_letter = m->dead_letter_count > 0 ? origin_of(c, m, p->message_id) : NULL;

@@ -315,8 +315,7 @@ struct lane *lane_open(struct remoting_request *r, const char *group, const char
         DL_APPEND(connection->lanes, lane);
         connection->lane_count++;
         lane->kind = kind;
-        lane->address = connection->local;
-        remoting_broker_address(r, frame_text(&r->frame, "bname"), &lane->address);
+        lane->address = remoting_own_address(r, frame_text(&r->frame, "bname"));
         lane_restart(lane, kind == LANE_ORDERLY     ? LANE_RANGE_ORDERLY
                            : kind == LANE_BROADCAST ? LANE_RANGE_BROADCAST
                                                     : LANE_RANGE_SHARED);

@@ -175,6 +175,9 @@ bool remoting_read_retry_names(struct remoting_request *r, const char *topic,
 /* A topic's name as clients write it, in the arena. */
 const char *remoting_topic_text(struct arena *arena, const Rmq__Resource *topic);
 bool remoting_is_retry_topic(const char *topic);
+/* For %RETRY%GROUP, the name of that group's dead letters, in the arena. Any other topic stays. */
+const char *remoting_retries_as_dead_letters(struct remoting_request *r,
+                                             const char *topic);
 
 /* ---- topics.c ---- */
 
@@ -189,6 +192,8 @@ void remoting_put_setting(struct remoting_request *r);
 /* Replace *out by the advertised address of this broker, if that is an IP address. */
 void remoting_broker_address(struct remoting_request *r, const char *broker,
                              struct net_address *out);
+/* The address in the offset ids of this broker: the advertised one, or else the connection's. */
+struct net_address remoting_own_address(struct remoting_request *r, const char *broker);
 
 /* ---- produce.c ---- */
 

@@ -189,14 +189,13 @@ static Rmq__SendRequest *read_send(struct remoting_request *r)
 static const char *join_ids(struct remoting_request *r, Rmq__Sent *const *sent,
                             size_t count)
 {
-    const struct net_address *local = &r->connection->local;
+    const struct net_address own = remoting_own_address(r, text_of(r, "bname", "n"));
     char *ids = arena_get(&r->arena, count * ID_TEXT + 1);
 
     for (size_t i = 0; ids != NULL && i < count; i++) {
         (void)snprintf(ids + i * ID_TEXT, ID_TEXT + 1,
-                       "%08" PRIX32 "%08X%016" PRIX64 "%s", bytes_get_u32(local->ip),
-                       local->port, (uint64_t)sent[i]->offset,
-                       i + 1 < count ? "," : "");
+                       "%08" PRIX32 "%08X%016" PRIX64 "%s", bytes_get_u32(own.ip),
+                       own.port, (uint64_t)sent[i]->offset, i + 1 < count ? "," : "");
     }
     return ids != NULL ? ids : "";
 }
@@ -598,10 +597,7 @@ void remoting_send(struct remoting_request *r)
     const char *topic = text_of(r, "topic", "b");
     const size_t group_len = strlen(text_of(r, "producerGroup", "a"));
 
-    if (remoting_is_retry_topic(topic)) {
-        topic = arena_print(&r->arena, "%s%s", NAMES_DEAD_TOPIC,
-                            topic + strlen(REMOTING_RETRY_TOPIC));
-    }
+    topic = remoting_retries_as_dead_letters(r, topic);
     if (group_len == 0 || group_len >= REMOTING_NAME_BYTES) {
         rocketmq_refuse(&r->c, CODE_BAD_REQUEST,
                         "a producer group's name must have 1 to 255 characters");

@@ -231,6 +231,15 @@ bool remoting_is_retry_topic(const char *topic)
     return strncmp(topic, REMOTING_RETRY_TOPIC, strlen(REMOTING_RETRY_TOPIC)) == 0;
 }
 
+const char *remoting_retries_as_dead_letters(struct remoting_request *r,
+                                             const char *topic)
+{
+    return remoting_is_retry_topic(topic)
+               ? arena_print(&r->arena, "%s%s", NAMES_DEAD_TOPIC,
+                             topic + strlen(REMOTING_RETRY_TOPIC))
+               : topic;
+}
+
 /* Clients write NAMESPACE%NAME, and %DLQ%NAMESPACE%GROUP for dead letters. */
 static Rmq__Resource resource_of(struct remoting_request *r, const char *text)
 {

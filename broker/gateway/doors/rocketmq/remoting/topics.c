@@ -129,6 +129,14 @@ void remoting_broker_address(struct remoting_request *r, const char *broker,
     }
 }
 
+struct net_address remoting_own_address(struct remoting_request *r, const char *broker)
+{
+    struct net_address address = r->connection->local;
+
+    remoting_broker_address(r, broker, &address);
+    return address;
+}
+
 static void answer_route(struct remoting_request *r, int count)
 {
     json_t *brokers = list_brokers(r), *queues = json_array();
