@@ -185,6 +185,7 @@ add_cluster_test(remoting_compare_java "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq
 add_cluster_test(remoting_compare_go "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;go;mqadmin" slow)
 add_cluster_test(rocketmq_histories ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/histories.py slow)
 add_cluster_test(rocketmq_histories_variant "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/histories.py;--variant" slow)
+add_cluster_test(rocketmq_queries ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/queries.py slow)
 add_cluster_test(remoting_spring ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_spring.py slow)
 add_cluster_test(remoting_memory ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_memory.py slow)
 # Push delivery, to endpoints on loopback.

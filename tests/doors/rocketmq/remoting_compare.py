@@ -63,12 +63,16 @@ class Agent:
             if not result.done():
                 result.set_result("the agent has ended")
 
-    def __call__(self, *words: object) -> None:
+    def ask(self, *words: object) -> str:
         number = str(next(NUMBERS))
         result = self.results[number] = Future()
         with self.lock:
             print(number, *words, file=self.process.stdin)
-        assert result.result(PATIENCE) == "ok", (words[:3], result.result())
+        return result.result(PATIENCE)
+
+    def __call__(self, *words: object) -> None:
+        result = self.ask(*words)
+        assert result == "ok", (words[:3], result)
 
     def close(self) -> None:
         self.process.kill()
