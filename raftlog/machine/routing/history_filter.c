@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "proto/crc32c.h"
+#include "raftlog/machine/acked.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/rules/rocketmq_note.h"
@@ -131,27 +132,6 @@ static bool find_open(struct machine *m, const struct queue *history,
            read_filter(m, key, value, out);
 }
 
-/* Store a filter with `more` at its end. `name` is its last id, or OPEN. */
-static void put_filter(struct machine *m, const struct queue *history, uint64_t name,
-                       const struct history_filter *f, const uint32_t *more,
-                       uint32_t more_count)
-{
-    uint8_t key[HISTORY_FILTER_KEY_BYTES];
-    uint8_t value[HISTORY_FILTER_BYTES_MAX];
-    uint32_t len = HISTORY_FILTER_HEAD_BYTES + f->prints.len;
-
-    bytes_put_u64(value, f->after_id);
-    bytes_put_u64(value + 8, f->last_id);
-    if (f->prints.len > 0) {
-        memcpy(value + HISTORY_FILTER_HEAD_BYTES, f->prints.data, f->prints.len);
-    }
-    for (uint32_t i = 0; i < more_count; i++, len += 4) {
-        bytes_put_u32(value + len, more[i]);
-    }
-    store_put(m->store, TREE_ACKED_AT, history_filter_key(key, history, name),
-              slice_of(value, len));
-}
-
 static void delete_filter(struct machine *m, const struct queue *history, uint64_t name)
 {
     uint8_t key[HISTORY_FILTER_KEY_BYTES];
@@ -161,10 +141,44 @@ static void delete_filter(struct machine *m, const struct queue *history, uint64
 
 /* ---- changes ---- */
 
-void history_filter_add(struct machine *m, const struct queue *history, uint64_t id,
-                        uint64_t original, const struct op_send_entry *e)
+/* `name` is the draft's last id, or OPEN. A filter must not outlive its last message (I39). */
+static void put_draft(struct machine *m, const struct queue *history, uint64_t name,
+                      const struct history_draft *draft)
 {
-    struct history_filter f = {.after_id = id - 1};
+    uint8_t key[HISTORY_FILTER_KEY_BYTES];
+    uint8_t value[HISTORY_FILTER_BYTES_MAX];
+    int64_t routed_ms = 0;
+
+    if (draft->len == 0 || !acked_when(m, history, draft->last_id, &routed_ms)) {
+        delete_filter(m, history, name);
+        return;
+    }
+    bytes_put_u64(value, draft->after_id);
+    bytes_put_u64(value + 8, draft->last_id);
+    memcpy(value + HISTORY_FILTER_HEAD_BYTES, draft->prints, draft->len);
+    store_put(m->store, TREE_ACKED_AT, history_filter_key(key, history, name),
+              slice_of(value, HISTORY_FILTER_HEAD_BYTES + draft->len));
+}
+
+static void load_draft(struct machine *m, const struct queue *history,
+                       struct history_draft *draft)
+{
+    struct history_filter open;
+
+    draft->is_loaded = true;
+    draft->len = 0;
+    if (find_open(m, history, &open)) {
+        draft->after_id = open.after_id;
+        draft->last_id = open.last_id;
+        draft->len = open.prints.len;
+        memcpy(draft->prints, open.prints.data, open.prints.len);
+    }
+}
+
+void history_filter_add(struct machine *m, const struct queue *history,
+                        struct history_draft *draft, uint64_t id, uint64_t original,
+                        const struct op_send_entry *e)
+{
     struct prints p;
 
     if (m->level < LEVEL_HISTORY_FILTERS) {
@@ -172,30 +186,47 @@ void history_filter_add(struct machine *m, const struct queue *history, uint64_t
     }
     const bool is_filtered = read_prints(e, &p);
 
-    if (find_open(m, history, &f) &&
-        (!is_filtered || (f.prints.len / 4) + p.count + 1 > HISTORY_FILTER_PRINTS)) {
-        put_filter(m, history, f.last_id, &f, NULL, 0);
-        f = (struct history_filter){.after_id = f.last_id};
+    if (!draft->is_loaded) {
+        load_draft(m, history, draft);
+    }
+    if (draft->len == 0) {
+        draft->after_id = id - 1;
+    } else if (!is_filtered || (draft->len / 4) + p.count + 1 > HISTORY_FILTER_PRINTS) {
+        put_draft(m, history, draft->last_id, draft);
+        draft->after_id = draft->last_id;
+        draft->len = 0;
     }
     if (!is_filtered) {
-        delete_filter(m, history, OPEN);
         return;
     }
     /* Each message takes some room, so that no block grows without end. */
-    if (original <= f.after_id || p.count == 0) {
+    if (original <= draft->after_id || p.count == 0) {
         add_print(&p, print_of_publish(original));
     }
-    f.last_id = id;
-    put_filter(m, history, OPEN, &f, p.items, p.count);
+    draft->last_id = id;
+    for (uint32_t i = 0; i < p.count; i++, draft->len += 4) {
+        bytes_put_u32(draft->prints + draft->len, p.items[i]);
+    }
+}
+
+void history_filter_store(struct machine *m, const struct queue *history,
+                          const struct history_draft *draft)
+{
+    if (draft->is_loaded) {
+        put_draft(m, history, OPEN, draft);
+    }
 }
 
 void history_filter_forget(struct machine *m, const struct queue *history, uint64_t id)
 {
     struct history_filter open;
 
-    if (m->level >= LEVEL_HISTORY_FILTERS) {
-        delete_filter(m, history,
-                      find_open(m, history, &open) && open.last_id == id ? OPEN : id);
+    if (m->level < LEVEL_HISTORY_FILTERS) {
+        return;
+    }
+    delete_filter(m, history, id);
+    if (find_open(m, history, &open) && open.last_id == id) {
+        delete_filter(m, history, OPEN);
     }
 }
 

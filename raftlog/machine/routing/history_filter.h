@@ -42,9 +42,23 @@ struct history_terms {
     uint64_t published;
 };
 
+/* The open filter while a command adds to it, so that a batch reads and writes it only once. A command
+ * has at most one draft for a history. A new one is all zeros. */
+struct history_draft {
+    bool is_loaded;
+    uint64_t after_id;
+    uint64_t last_id;
+    uint32_t len;
+    uint8_t prints[4 * HISTORY_FILTER_PRINTS];
+};
+
 /* Enter the copy `id` of the publish `original`, which is the newest message of the history. */
-void history_filter_add(struct machine *m, const struct queue *history, uint64_t id,
-                        uint64_t original, const struct op_send_entry *e);
+void history_filter_add(struct machine *m, const struct queue *history,
+                        struct history_draft *draft, uint64_t id, uint64_t original,
+                        const struct op_send_entry *e);
+/* Call this when the draft's last message is in the history. */
+void history_filter_store(struct machine *m, const struct queue *history,
+                          const struct history_draft *draft);
 /* Call this when a message leaves the history. */
 void history_filter_forget(struct machine *m, const struct queue *history, uint64_t id);
 

@@ -294,7 +294,7 @@ static void publish_one(struct machine *m, const struct audience *audience,
                   targets[i].notice);
     }
     if (is_kept) {
-        topic_history_add(m, audience->history, e, m->now_ms, original);
+        topic_history_add(m, audience->history, audience->draft, e, m->now_ms, original);
     }
     result->topic_message_id = machine_message_id(m, m->now_ms, original);
     /* Callers take 0 to mean that the message is lost, and may publish it again. */
@@ -359,6 +359,7 @@ bool publish_audience(struct machine *m, struct slice topic, struct audience *ou
     }
     out->topic = topic;
     out->may_be_empty = false;
+    out->draft = NULL;
     out->history = topic_history_find(m, topic);
     skipping_load(m, topic, subs, out->count);
     out->count -= PLANTED(publish_short) && out->count > 1;
@@ -512,7 +513,10 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
         *cost += send_held_copy(m, targets[i].queue, &e, source.sent_ms, id, targets[i].notice);
     }
     if (audience->history != NULL) {
-        topic_history_add(m, audience->history, &e, source.sent_ms, id);
+        struct history_draft draft = {0};
+
+        topic_history_add(m, audience->history, &draft, &e, source.sent_ms, id);
+        history_filter_store(m, audience->history, &draft);
         *cost += COPY_COST;
         found += found == 0; /* as in publish_one */
     }
@@ -654,6 +658,7 @@ void apply_publish(struct machine *m, const struct apply *a)
     struct session_results known = {.count = 0};
     struct op_send_reply memory = {.count = 0};
     struct queue *timers = NULL;
+    struct history_draft draft = {0};
     struct audience audience;
     struct session session;
     struct topic topic;
@@ -690,6 +695,7 @@ void apply_publish(struct machine *m, const struct apply *a)
         return;
     }
     audience.may_be_empty = op->force;
+    audience.draft = &draft;
     reply->count = op->count;
     for (uint32_t i = 0; i < op->count; i++) {
         struct op_publish_result *r = &reply->results[i];
@@ -711,6 +717,7 @@ void apply_publish(struct machine *m, const struct apply *a)
         m->chain = machine_mix(m->chain, r->topic_message_id.low ^
                                              ((uint64_t)(-r->error.status) << 56));
     }
+    history_filter_store(m, audience.history, &draft);
     topic_store(m, op->topic, &topic);
     if (op->session.data != NULL) {
         remember(reply, &memory);

@@ -12,7 +12,9 @@
 struct audience {
     struct slice topic;
     struct queue *history; /* NULL if the topic has none. */
-    bool may_be_empty;     /* The publisher accepts that nothing keeps its messages. */
+    struct history_draft
+        *draft;        /* Of that history's filter; only while PUBLISH is applied. */
+    bool may_be_empty; /* The publisher accepts that nothing keeps its messages. */
     uint32_t count;
     struct topic_subscription subs[LIMIT_SUBSCRIBERS];
 };

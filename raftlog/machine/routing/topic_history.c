@@ -173,8 +173,8 @@ int topic_history_check(struct machine *m, struct queue *history,
 }
 
 void topic_history_add(struct machine *m, struct queue *history,
-                       const struct op_send_entry *e, int64_t sent_ms,
-                       uint64_t original)
+                       struct history_draft *draft, const struct op_send_entry *e,
+                       int64_t sent_ms, uint64_t original)
 {
     BLAME(m, history->number);
     const uint64_t id = m->next_id++;
@@ -203,7 +203,7 @@ void topic_history_add(struct machine *m, struct queue *history,
                      slot.priority, original, (struct slice){0}, e);
     history->sent++;
     history->bytes += slot.bytes; /* acked_keep expects a message that was live. */
-    history_filter_add(m, history, id, original, e);
+    history_filter_add(m, history, draft, id, original, e);
     acked_keep(m, history, id, &slot);
     if (history->is_awaited) {
         backfill_wake_all(m, history);

@@ -23,6 +23,7 @@
 #ifndef HF_RAFTLOG_TOPIC_HISTORY_H
 #define HF_RAFTLOG_TOPIC_HISTORY_H
 
+#include "raftlog/machine/routing/history_filter.h"
 #include "raftlog/machine/routing/topic.h"
 
 #define LEVEL_CLAIMANT  9U
@@ -64,8 +65,8 @@ int topic_history_check(struct machine *m, struct queue *history,
                         const struct op_send_entry *e, struct op_error *error);
 /* Keep a message that is being routed. Its original already counts this copy. */
 void topic_history_add(struct machine *m, struct queue *history,
-                       const struct op_send_entry *e, int64_t sent_ms,
-                       uint64_t original);
+                       struct history_draft *draft, const struct op_send_entry *e,
+                       int64_t sent_ms, uint64_t original);
 
 static inline bool topic_history_is_recalled(const struct slot *kept)
 {
