@@ -8,7 +8,7 @@
 #include "proto/slice.h"
 
 #define NOTE_ROCKETMQ "rocketmq"
-/* A timer has this key if its note has keys that its record lacks. */
+/* A timer has this key if its note has keys that its record lacks, and the record has room. */
 #define ROCKETMQ_MORE_KEYS "rocketmq.more-keys"
 
 /* The note among a message's encoded attributes, from which it is borrowed. It may be absent. */

@@ -7,7 +7,7 @@
  * A search has *parts*, each of which is one index of one queue. They stand in the order in which a
  * message passes through them, so that one that moves on between two requests is still met. Only the
  * timers of a topic are looked up instead of visited, because a RocketMQ id is among their keys,
- * and so is ROCKETMQ_MORE_KEYS if they have too many.
+ * and so is ROCKETMQ_MORE_KEYS if a key is too long.
  *
  * A topic's timers and its history can be searched *backwards*, from the newest message.
  *

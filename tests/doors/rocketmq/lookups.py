@@ -374,8 +374,14 @@ class Lookups(unittest.TestCase):
         self.send("second", UNIQ_KEY=unique)
         self.assertEqual(bodies(remoting.records(self.query(unique, _UNIQUE_KEY_QUERY="true").body)), ["second"])
 
-    def test_a_timer_is_found_by_each_of_its_keys(self) -> None:
-        messages = {"many": [f"k{n}" for n in range(10)], "long": ["short", "k" * 200], "few": list("abcdefg")}
+    def test_a_timer_with_many_keys_is_cancelled_by_its_seventh(self) -> None:
+        self.send("many", KEYS=" ".join(f"k{n}" for n in range(10)), TIMER_DELAY_SEC=3600)
+        self.assertEqual(self.search("--key", "k6"), ["many"])
+        self.assertEqual(api("topic-modify", topic=self.topic, kind="cancel", key="k6")["count"], 1)
+        self.assertEqual(self.reason("--key", "k6"), "unknown")
+
+    def test_a_timer_is_found_by_each_of_seven_keys_and_by_a_long_one(self) -> None:
+        messages = {"long": ["short", "k" * 200], "few": list("abcdefg")}
         for body, keys in messages.items():
             self.send(body, KEYS=" ".join(keys), TIMER_DELAY_SEC=3600)
         for body, keys in messages.items():

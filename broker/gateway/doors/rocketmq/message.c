@@ -190,7 +190,8 @@ static bool check_properties_size(const Rmq__Message *m, const Rmq__Properties *
 }
 
 /* Those that the cluster finds messages by, 8 at most. A scheduled one can be recalled by
- * its id. Timers are searched only by these keys, so one more says that the note has others. */
+ * its id. Timers are searched only by these keys, so one more says that the note has others.
+ * It never displaces a key, by which a program may cancel the timer. */
 static struct slice read_keys(struct rocketmq_call *c, const Rmq__Properties *p)
 {
     struct op_buffer b = {0};
@@ -214,8 +215,7 @@ static struct slice read_keys(struct rocketmq_call *c, const Rmq__Properties *p)
             keys[count++] = slice_text(p->keys[i]);
         }
     }
-    if (has_more && p->deliver_at != NULL) {
-        count -= count == LIMIT_KEYS;
+    if (has_more && p->deliver_at != NULL && count < LIMIT_KEYS) {
         keys[count++] = slice_text(ROCKETMQ_MORE_KEYS);
     }
     if (count > 0) {
