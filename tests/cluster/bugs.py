@@ -32,7 +32,7 @@ from bugs_cluster import (
 )
 from bugs_places import QUEUES, Ledger, frozen
 from sites import ROOT_TOKEN, rows, tool
-from support import api, until
+from support import PATIENCE, api, until
 
 # `queue resume` changes nothing in a queue that is not paused, so the ledger holds whether or not it is applied.
 BUG = "error PAUSE command orders 9"
@@ -292,7 +292,7 @@ class Unattended(Case):
         def is_stored() -> bool:
             """On a busy machine, the command can outlast the gateway's timeout."""
             api("send", queue="orders", entries=[{"body": "x"}] * 200)
-            return rows("queue show orders")[0]["sent"] >= 200
+            return rows(f"queue show orders --timeout {PATIENCE}s")[0]["sent"] >= 200
 
         until(is_stored, "the slow send is applied")
         self.assertGreater(time.monotonic() - began, 0.6, "the command should outlast the watchdog")

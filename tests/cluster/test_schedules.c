@@ -351,7 +351,8 @@ static void zones_come_from_the_database(void **state)
                   HF_E_INVALID_ARGUMENT);
     assert_true(slice_equal(a.reply.error.element, slice_text("cron")));
     answer_done(&a);
-    assert_status(queue_delete(&k, "zones", false), HF_OK);
+    assert_status(queue_delete(&k, "zones", false), HF_E_QUEUE_NOT_EMPTY); /* It has a rule. */
+    assert_status(queue_delete(&k, "zones", true), HF_OK);
     caller_done(&k);
     cluster_agree(c);
 }

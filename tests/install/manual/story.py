@@ -111,6 +111,13 @@ def three_hosts(one, two, three, other, own=None):
     )
 
 
+def metrics_token(one):
+    scrape = "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:7402/metrics"
+    assert one.run(scrape).strip() == "401"
+    one.block("The token for metrics", 1)
+    assert one.run(f'{scrape} -H "Authorization: Bearer $(cat holdfast.token)"').strip() == "200"
+
+
 def fourth_node(one, four):
     one.block("Add a node", 1)
     four.block("Add a node", 2)
@@ -306,6 +313,7 @@ def afternoon(one, two, three, four, five):
         host.block("Install from packages", 1)
     assert "PASS" in five.run("runuser -u nobody -- holdfast drill --local")
     three_hosts(one, two, three, four)
+    metrics_token(one)
     fourth_node(one, four)
     replaced_node(one, two, three, five)
     restore(one, five, three)
