@@ -73,6 +73,9 @@ func findMissing(value reflect.Value, path []any, isMissing func([]any) bool) []
 		}
 	case reflect.Struct:
 		for i := 0; i < value.NumField(); i++ {
+			if field := value.Field(i); !mayHaveFields(field.Type()) && !field.IsZero() {
+				continue // The body has it, so its tag need not be read.
+			}
 			if found := findInField(value.Type().Field(i), value.Field(i), path, isMissing); found != nil {
 				return found
 			}

@@ -148,11 +148,15 @@ class Fields:
 
     def __call__(self, value: Any) -> dict[str, Any]:
         given, decoded = _exactly(dict, value), {}
-        for name, decoder in self.decoders.items():
-            if name in given:
-                decoded[name] = _at(name, decoder, given[name])
-            elif name in self._required:
-                raise Mismatch("is missing", name)
+        try:  # This runs for every job, so it saves the call of `_at` for each field.
+            for name, decoder in self.decoders.items():
+                if name in given:
+                    decoded[name] = decoder(given[name])
+                elif name in self._required:
+                    raise Mismatch("is missing")
+        except Mismatch as mismatch:
+            mismatch.path.insert(0, name)
+            raise
         return decoded
 
 
