@@ -34,11 +34,11 @@ class Machine(unittest.TestCase):
         for leader in 1, 2, 3:
             sh(1, f"{COMPOSE} exec gateway holdfast cluster transfer {leader}")
             for command in "python3 -u host.py", f"{inside} /usr/bin/python3 -u /app/container.py":
-                wait = "until grep 'received hello' out; do kill -0 $!; sleep 0.5; done"
+                wait = "until grep 'received invoice 17' out; do kill -0 $!; sleep 0.5; done"
                 sh(1, f": >out; {command} >out & {wait}; kill $!; wait $!")
             for service in "node1", "gateway":
                 sh(1, f"{COMPOSE} exec {service} holdfast cluster status --check")
-            send = """/v1/send -d '{"queue": "greetings", "entries": [{"body": "x"}]}'"""
+            send = """/v1/send -d '{"queue": "default", "entries": [{"body": "x"}]}'"""
             sh(1, f"curl -fsS 127.0.0.1:7403{send}; {inside} /usr/bin/curl -fsS gateway:7403{send}")
         self.assertIn("<title>", sh(1, "curl -fsSL -H 'Accept: text/html' 127.0.0.1:7403/"))
         drills = commands.Page("docs/failover-testing.md")("Break a node", 2)
