@@ -212,7 +212,7 @@ void tool_help_all(FILE *out)
 
 #define FLAG_HEADING "\n| flag | description |\n|---|---|\n"
 
-/* The manual describes a flag only once if it means the same in so many commands. */
+/* The manual describes a flag only once if it means the same in at least this many commands. */
 #define COMMON_FLAG_FROM 4
 
 /* Returns the first command that takes the flag, or NULL if the flag is not common. */

@@ -13,7 +13,7 @@ from .output import Output
 PAGE = "docs/protocol.md"
 WIDTH = 120
 FIELD_HEADING = ("field", "number", "type", "values", "meaning")
-COMMON_FROM = 8  # A row that so many requests have is shown only once.
+COMMON_FROM = 8  # A row that at least this many requests have is shown only once.
 
 Row = tuple[object, ...]
 

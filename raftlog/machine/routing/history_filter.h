@@ -1,8 +1,8 @@
 /* history_filter.h: let a search skip the parts of a topic's history that cannot match (level 11).
  *
  * Consecutive messages form a *block*. Its *filter* is a list of 32-bit fingerprints: one for each key,
- * and one for the id that a RocketMQ producer gave. A block ends when its list is full, so many keys
- * make more blocks, but no more false hits. A send only appends to the newest filter, which is *open*.
+ * and one for the id that a RocketMQ producer gave. A block ends when its list is full. More keys
+ * thus make more blocks, but no more false hits. A send only appends to the newest filter, which is *open*.
  *
  * The id of a publish usually lies among the ids of its block. Otherwise, as for a timer, it gets a
  * fingerprint too.
