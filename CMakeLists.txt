@@ -3,7 +3,10 @@
 # proto <- raftlog <- broker; nothing includes upward (tests/layers.sh checks it).
 # Presets by -DCMAKE_BUILD_TYPE: Release (default), Debug, Sanitize (address + undefined behaviour),
 # Thread (data races).
-cmake_minimum_required(VERSION 3.22)
+#
+# Holdfast is developed with GCC 16 and CMake 4.4. The quick start and the packages are built with the tools of
+# Debian 12 and 13, so the code uses only the part of C23 that GCC 12 has, and nothing that CMake 3.25 lacks.
+cmake_minimum_required(VERSION 3.25...4.4)
 # The number of the next release: here, and nowhere else. tests/upgrade/releases has the released ones.
 project(holdfast VERSION 0.10.0 LANGUAGES C)
 
@@ -11,7 +14,8 @@ if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug, Sanitize or Thread" FORCE)
 endif()
 
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
@@ -176,14 +180,15 @@ add_library(daemon STATIC ${DAEMON_SOURCES} ${CMAKE_BINARY_DIR}/console_html.c)
 target_link_libraries(daemon PUBLIC base archive_files definitions raftlog PkgConfig::UV PkgConfig::MICROHTTPD
                       PkgConfig::JANSSON)
 # GCC brings libbacktrace, with which a crash names its source line. Without it, a crash names an address.
-include(CheckCSourceCompiles)
-set(CMAKE_REQUIRED_LIBRARIES backtrace)
-check_c_source_compiles("#include <backtrace.h>
-int main(void) { return backtrace_create_state(0, 0, 0, 0) == 0; }" HAVE_LIBBACKTRACE)
-unset(CMAKE_REQUIRED_LIBRARIES)
-if(HAVE_LIBBACKTRACE)
-    set_source_files_properties(broker/daemon/crash_site.c PROPERTIES COMPILE_DEFINITIONS HAVE_LIBBACKTRACE)
-    target_link_libraries(daemon PUBLIC backtrace)
+# Only some distributions of GCC install it, so the folders of the system's own GCC are searched too.
+file(GLOB SYSTEM_GCC_FOLDERS /usr/lib/gcc/${CMAKE_LIBRARY_ARCHITECTURE}/*)
+find_file(LIBBACKTRACE libbacktrace.a PATHS ${CMAKE_C_IMPLICIT_LINK_DIRECTORIES} ${SYSTEM_GCC_FOLDERS}
+          NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH)
+if(LIBBACKTRACE)
+    cmake_path(REPLACE_FILENAME LIBBACKTRACE include OUTPUT_VARIABLE LIBBACKTRACE_HEADERS)
+    set_source_files_properties(broker/daemon/crash_site.c PROPERTIES COMPILE_DEFINITIONS HAVE_LIBBACKTRACE
+                                COMPILE_OPTIONS -idirafter${LIBBACKTRACE_HEADERS})
+    target_link_libraries(daemon PUBLIC ${LIBBACKTRACE})
 endif()
 
 add_executable(holdfastd broker/daemon/main.c)

@@ -193,7 +193,7 @@ class Generator(unittest.TestCase):
         self.assertIn("FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(99)", (self.root / "proto/records.gen.c").read_text())
         sources = [*self.root.rglob("*.gen.c"), ROOT / "broker/tool/tool_command.c"]
         flags = (
-            "-fsyntax-only -std=gnu11 -D_GNU_SOURCE -Wall -Wextra -Wshadow -Wconversion -Wmissing-prototypes -Werror"
+            "-fsyntax-only -std=gnu2x -D_GNU_SOURCE -Wall -Wextra -Wshadow -Wconversion -Wmissing-prototypes -Werror"
         )
         compiler = [os.environ.get("CC", "cc"), *flags.split(), f"-I{self.root}", f"-I{ROOT}"]
         subprocess.run([*compiler, *sources], check=True)
