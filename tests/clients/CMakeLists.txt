@@ -12,13 +12,6 @@ add_cluster_test(outbox "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;-k;not pooled"
 add_cluster_test(outbox_pooled "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;-k;pooled" slow)
 add_cluster_test(rotations "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;rotations.py" slow)
 
-# Python 3.13 checks certificates strictly. Where it is missing, test_tls.py sets the same flags.
-execute_process(COMMAND ${CMAKE_COMMAND} -E env PYENV_VERSION=3.13 python3.13 -c "import sys; print(sys.executable)"
-                OUTPUT_VARIABLE python_3_13 OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-if(python_3_13)
-    add_cluster_test(python_3_13 ${CMAKE_CURRENT_SOURCE_DIR}/python/check slow HOLDFAST_PYTHON=${python_3_13})
-endif()
-
 set(frameworks ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check)
 add_cluster_test(python_frameworks ${frameworks})
 add_cluster_test(python_frameworks_large "${frameworks};-m;slow;-k;not test_results" slow)

@@ -51,9 +51,21 @@ can_use()
 
 tools=${HOLDFAST_TOOLS:-$source_root/build/tools}
 
-tool_stamp() { cat "$source_root/tests/tools/$1"/* | cksum; }
+# The Python of the client, and of every tool from PyPI. python3 is Debian's, which cannot import the client.
+python_version=$(<"$source_root/.python-version")
 
-have_tool() { [ "$(cat "$tools/$1/installed" 2>/dev/null)" = "$(tool_stamp "$1")" ]; }
+tool_stamp()
+{
+    local folder=$source_root/tests/tools/$1
+    { cat "$folder"/*; [ ! -e "$folder/requirements.txt" ] || echo "$python_version"; } | cksum
+}
+
+# A virtual environment is lost with the interpreter that it links to.
+have_tool()
+{
+    [ "$(cat "$tools/$1/installed" 2>/dev/null)" = "$(tool_stamp "$1")" ] &&
+        { [ ! -e "$tools/$1/requirements.txt" ] || [ -x "$tools/$1/bin/python" ]; }
+}
 
 # can_use_tool NAME: is it installed? If not, the part that needs it counts as skipped.
 can_use_tool()

@@ -23,7 +23,7 @@ if docs/manual/build "$work" 2>/dev/null || [ ! -e "$work/site" ]; then
 fi
 
 mkdir "$work/tree"
-cp -r --parents docs/manual tests/tools/{install,mkdocs} tests/lib/harness.sh "$work/tree"
+cp -r --parents .python-version docs/manual tests/tools/{install,mkdocs} tests/lib/harness.sh "$work/tree"
 HOLDFAST_TOOLS=$(realpath "$tools")
 export HOLDFAST_TOOLS
 cd "$work/tree"

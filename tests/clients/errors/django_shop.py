@@ -3,7 +3,7 @@
 import django
 import failing
 from django.conf import settings
-from django_tasks import task
+from django.tasks import task
 
 settings.configure(
     INSTALLED_APPS=["holdfast_client.django"],

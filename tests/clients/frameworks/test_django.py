@@ -1,7 +1,6 @@
-"""Django Tasks with real workers: Django 5.2 with the backport, and Django 6 if there is a Python for it."""
+"""Django Tasks with real workers: Django 6, and Django 5.2 with the backport."""
 
 import os
-import sysconfig
 from pathlib import Path
 
 import pytest
@@ -86,20 +85,17 @@ class Project:
         return self.programs.start("manage.py", "holdfast_worker", *options)
 
 
-# Debian 12 has no Python for Django 6. There, only tests/run --long asks for it.
-DJANGO_6 = pytest.param("django.tasks", marks=() if os.environ.get("HOLDFAST_DJANGO_6") else pytest.mark.slow)
+# CI runs most tests only with Django 6.
+BACKPORT_IS_SLOW = pytest.mark.parametrize(
+    "project", ["django.tasks", pytest.param("django_tasks", marks=pytest.mark.slow)], indirect=True
+)
 
 
-@pytest.fixture(params=["django_tasks", DJANGO_6])
+@pytest.fixture(params=["django.tasks", "django_tasks"])
 def project(request, programs, prefix):
-    if request.param == "django.tasks":
-        if not os.environ.get("HOLDFAST_DJANGO_6"):
-            pytest.skip("Django 6 needs python3.13")
-        # The other packages are pure Python, and msgpack falls back to it.
-        programs.python = os.environ["HOLDFAST_DJANGO_PYTHON"]
-        path = os.environ["HOLDFAST_DJANGO_6"], os.environ["PYTHONPATH"], sysconfig.get_path("purelib")
-        programs.variables["PYTHONPATH"] = ":".join(path)
-        programs.variables.update(PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=str(programs.folder.parent / "pyc"))
+    if request.param == "django_tasks":
+        [packages] = Path(os.environ["HOLDFAST_TOOLS"]).glob("django-5.2/lib/*/site-packages")
+        programs.variables["PYTHONPATH"] = f"{packages}:{os.environ['PYTHONPATH']}"
     return Project(programs, prefix, request.param)
 
 
@@ -119,12 +115,12 @@ def test_the_page(project, programs, queue):
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 def test_the_unit_test_on_the_page(programs, prefix, database, request):
-    project = Project(programs, prefix, "django_tasks")
+    project = Project(programs, prefix, "django.tasks")
     more = "SECRET_KEY = 'test'\nINSTALLED_APPS += ['django.contrib.auth', 'django.contrib.contenttypes']\n"
     if database == "postgres":
         more += f"DATABASES = {{'default': {request.getfixturevalue('postgres').django}}}\n"
     project.configure(more)
-    test = project.unit_test.replace("django.tasks", "django_tasks").replace("shop/", f"{prefix}/")
+    test = project.unit_test.replace("shop/", f"{prefix}/")
     (programs.folder / "test_shop.py").write_text(test)
     (programs.folder / "pyproject.toml").write_text(blocks("clients/python.md", "toml")[0])
     [plugin] = Path(os.environ["HOLDFAST_TOOLS"]).glob("pytest-django/lib/*/site-packages")
@@ -133,7 +129,7 @@ def test_the_unit_test_on_the_page(programs, prefix, database, request):
     assert "1 passed" in programs.run("-m", "pytest", "-q", "--ds", "settings", "test_shop.py")
 
 
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_a_task_costs_one_log_entry(project, programs, queue, client):
     project.configure(result_ttl=0)  # A result is stored before the ack, in an entry of its own.
     project.shell("for _ in range(60): gated.enqueue()")
@@ -161,9 +157,7 @@ def test_priorities_delays_and_failures(project, programs, queue, client):
     assert programs.notes(9)[-1] == f"SUCCESSFUL {flaky} 0"
 
 
-@pytest.mark.parametrize(
-    "project", ["django_tasks", pytest.param("django.tasks", marks=pytest.mark.slow)], indirect=True
-)
+@BACKPORT_IS_SLOW
 def test_retries_and_crashes_in_child_processes(project, queue):
     project.configure(retries=1)
     project.shell("flaky.enqueue(succeeds_at=2); flaky.enqueue(succeeds_at=3); crash.enqueue()")
@@ -171,7 +165,7 @@ def test_retries_and_crashes_in_child_processes(project, queue):
     await_stats(queue, acked_total=2, parked=1, received=6)
 
 
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_changed_retries_apply_unless_an_operator_has_set_the_limit(project, programs, queue, client):
     project.shell("flaky.enqueue()")
     project.configure(retries=1)
@@ -182,7 +176,7 @@ def test_changed_retries_apply_unless_an_operator_has_set_the_limit(project, pro
     programs.await_log(project.worker(), "has max_failures=7")
 
 
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_wrong_settings_are_named(project, programs):
     assert "do not include mail" in programs.run("manage.py", "holdfast_worker", "--queue", "mail", code=1)
     project.configure(prefix="my shop/", retries="3", clutser="x", on_commit="other")
@@ -192,7 +186,7 @@ def test_wrong_settings_are_named(project, programs):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_a_worker_survives_a_restart_of_postgresql(project, queue, postgres):
     database = postgres.django | {"CONN_MAX_AGE": None, "CONN_HEALTH_CHECKS": True}
     project.configure(f"DATABASES['default'] = {database}")
@@ -241,14 +235,14 @@ for removed in late, waiting:
 """
 
 
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_a_commit_sends_and_the_handler_stores_results(project):
     project.configure(timeout=PATIENCE)
     project.shell(STEPS)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_results_use_the_reserve_and_then_wait_for_room(project, queue, client, prefix):
     def set_budget(size):
         client.ops.policy_set(pattern=f"{prefix}/*", attributes={}, max_total_bytes=size)
@@ -269,7 +263,7 @@ def test_results_use_the_reserve_and_then_wait_for_room(project, queue, client, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 def test_a_task_that_ends_during_an_outage_keeps_its_result(project, programs, queue):
     task_id = project.shell("print(gated.enqueue().id)").strip()
     worker = project.worker()
@@ -328,7 +322,7 @@ def test_tasks_are_sent_at_the_commit_and_their_results_are_read(project, progra
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 @pytest.mark.parametrize("on_commit, warnings", [(None, 1), (False, 0)])
 def test_without_on_commit_a_task_is_sent_at_once(project, queue, on_commit, warnings):
     project.configure(on_commit=on_commit)
@@ -338,7 +332,7 @@ def test_without_on_commit_a_task_is_sent_at_once(project, queue, on_commit, war
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 @pytest.mark.parametrize("moves", [False, True])
 def test_the_result_follows_the_message(project, queue, client, prefix, moves):
     client.queue(f"{prefix}/dead").create()
@@ -353,7 +347,7 @@ def test_the_result_follows_the_message(project, queue, client, prefix, moves):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 @pytest.mark.parametrize("pool", ["--concurrency=2", "--processes=2"])
 def test_a_task_that_returns_after_its_lease_or_the_grace_period_is_acked(project, programs, queue, pool):
     queue.create(lease=2)
@@ -371,7 +365,7 @@ def test_a_task_that_returns_after_its_lease_or_the_grace_period_is_acked(projec
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 @pytest.mark.parametrize("old", ["sender", "worker"])
 def test_release_040_sends_or_runs_a_task(project, programs, queue, released_client, old):
     for role, action in ("sender", lambda: project.shell(project.enqueue)), ("worker", project.worker):

@@ -64,7 +64,7 @@ def test_celery(logins, programs):
 
 
 def test_django(logins, programs):
-    project = Project(programs, "shop", "django_tasks")
+    project = Project(programs, "shop", "django.tasks")
     project.configure(token_file="token")
     project.worker()
     rotate_during_a_task(programs, "shop/default", lambda: project.shell("gated.enqueue()"))

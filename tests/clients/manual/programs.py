@@ -42,7 +42,7 @@ JAVA_PATH = '-cp ".:$TOOLS/java-client/jars/*"'
 JAVAC = f'javac -J-XX:TieredStopAtLevel=1 -proc:none -d . {JAVA_PATH} -sourcepath "$ROOT/proto/java/src/main/java"'
 CC = 'cc -I"$ROOT/proto" main.c -L"$BUILD" -Wl,-rpath,"$BUILD" -lholdfast -pthread -o main'
 CELERY = "-m celery -A shop worker --pool solo --without-mingle --without-gossip --without-heartbeat"
-DJANGO_SETTINGS = 'SECRET_KEY = "test"\nINSTALLED_APPS = ["django_tasks"]\n'
+DJANGO_SETTINGS = 'SECRET_KEY = "test"\nINSTALLED_APPS = []\n'
 PUSH_FILES = "echo '* http://127.0.0.1:* addresses=127.0.0.1' >allow; umask 077; openssl rand -hex 32 >key-secret"
 SECRET = "WEBHOOK_SECRET=$(holdfast push secret mail --key-secret-file key-secret)"
 
@@ -112,7 +112,7 @@ def celery(sample: Sample) -> Program:
 def django(sample: Sample) -> Program:
     settings = DJANGO_SETTINGS + next(block.text for block in blocks(sample.path) if "TASKS =" in block.text)
     settings += 'TASKS["default"]["OPTIONS"]["result_ttl"] = 0'  # A stored result would prevent the second run.
-    files = {"settings.py": settings, "tasks.py": sample.text.replace("django.tasks", "django_tasks")}
+    files = {"settings.py": settings, "tasks.py": sample.text}
     start = '"$TOOLS/python-frameworks/bin/python" -m django holdfast_worker --settings settings --queue default'
     seed = send("shop/default", '{"task": "tasks.confirm", "args": [17]}')
     return Program("frameworks", start, files, "", seed, ("shop/default",), prints="confirmed order", must_die=True)
