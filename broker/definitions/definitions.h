@@ -215,6 +215,8 @@ void definitions_check_fields(struct definitions *d, json_t *object, const char 
 /* Fill d->want and the results. */
 void definitions_plan(struct definitions *d);
 
+/* Do the objects of this kind matter even if the file does not name them? For an export they do. */
+bool definitions_covers_section(const struct definitions *d, const struct kind *kind);
 /* Is the object in the cluster and covered by the file, but not in it? */
 bool definitions_lacks(struct definitions *d, enum kind_number k, const char *id);
 /* Is it in the cluster once the file is applied? */

@@ -207,9 +207,7 @@ static bool may_have_rules(const struct definitions *d, const char *queue)
 /* This takes a call for each queue, so it skips the queues whose rules do not matter. */
 static bool fetch_rules(struct definitions *d)
 {
-    const bool covered = d->source.root == NULL ||
-                         (!d->keep_existing &&
-                          json_object_get(d->source.root, kind_rule.section) != NULL);
+    const bool covered = definitions_covers_section(d, &kind_rule);
     json_t *named = definitions_keep(d, json_object());
     const char *name;
     json_t *value;

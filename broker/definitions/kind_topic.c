@@ -143,9 +143,20 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
     return true;
 }
 
+/* Each topic takes a call, so those that neither the file nor the export covers are skipped. */
+static bool add_topic_if_covered(struct definitions *d, json_t *item, void *ctx)
+{
+    const char *name = definitions_text(item, "name");
+    const bool is_covered =
+        json_object_get(d->entries[KIND_TOPIC], name) != NULL ||
+        (definitions_covers_section(d, &kind_topic) && definitions_in_prefix(d, name));
+
+    return !is_covered || add_topic(d, item, ctx);
+}
+
 static bool fetch_topics(struct definitions *d)
 {
-    return remote_each_managed(d, true, add_topic);
+    return remote_each_managed(d, true, add_topic_if_covered);
 }
 
 /* ---- topics ---- */

@@ -154,6 +154,13 @@ void definitions_index(struct definitions *d)
 
 /* ---- what the file covers ---- */
 
+bool definitions_covers_section(const struct definitions *d, const struct kind *kind)
+{
+    return d->source.root == NULL ||
+           (!d->keep_existing &&
+            json_object_get(d->source.root, kind->section) != NULL);
+}
+
 bool definitions_lacks(struct definitions *d, enum kind_number k, const char *id)
 {
     const struct kind *kind = kinds[k];
