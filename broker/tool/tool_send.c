@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -25,14 +26,8 @@
 #define INFLIGHT    8u
 #define READ_BYTES  (64u << 10)
 
-/* This many lines fit into one publish, however many queues subscribe. */
-static size_t publish_lines(const struct hf_send_entry *entry)
-{
-    if (entry->key_count > 1 || entry->group.len > 0) {
-        return LIMIT_COPIES / LIMIT_SUBSCRIBERS;
-    }
-    return LIMIT_SMALL_PUBLISH;
-}
+/* The copies of one publish that a node stores without holding up other requests for long. */
+#define PUBLISH_COPIES 4096u
 
 /* Publish, not send. */
 static bool to_topic(const struct tool *t)
@@ -156,6 +151,7 @@ struct lines {
     uint64_t left_out; /* of them: never sent */
     uint64_t first_failed; /* The lowest line that stopped the sending, or 0. */
     unsigned told;
+    uint32_t widest; /* The most queues that a published line has reached, plus 1; 0 = unknown. */
     int code; /* the worst so far */
 };
 
@@ -165,6 +161,22 @@ struct batch {
     uint64_t first;
     size_t count;
 };
+
+/* The most lines of one request. Until a publish is answered, its topic may have any width. */
+static size_t batch_lines(const struct lines *l)
+{
+    const struct hf_send_entry *entry = &l->template->entry;
+
+    if (!to_topic(l->t)) {
+        return HF_BATCH_MAX;
+    }
+    /* This many fit into one publish, however many queues subscribe. */
+    const size_t most = entry->key_count > 1 || entry->group.len > 0
+                            ? LIMIT_COPIES / LIMIT_SUBSCRIBERS
+                            : LIMIT_SMALL_PUBLISH;
+
+    return MIN(most, PUBLISH_COPIES / (l->widest != 0 ? l->widest : LIMIT_SUBSCRIBERS));
+}
 
 static void note_code(struct lines *l, int code)
 {
@@ -198,7 +210,8 @@ static void note_line(const struct batch *b, size_t i, const struct hf_error *er
 
     if (error->status == HF_OK) {
         l->stored++;
-        l->duplicates += duplicate;
+        /* Without a dedup id, the earlier request was the library's own first attempt. */
+        l->duplicates += duplicate && tool_flag(l->t, "dedup-id") != NULL;
         return;
     }
     l->refused++;
@@ -260,6 +273,7 @@ static void on_published(void *ctx, const struct hf_error *error,
     }
     for (size_t i = 0; results != NULL && i < count; i++) {
         note_line(b, i, &results[i].error, results[i].duplicate != 0);
+        b->lines->widest = MAX(b->lines->widest, results[i].queues + 1);
     }
     free(b);
 }
@@ -327,7 +341,7 @@ static bool add_line(struct lines *l, const struct text_line *line)
     bool alone = l->input.number == 1 && l->eof && l->taken + line->taken == l->len;
     struct hf_send_entry *entry;
 
-    if (l->entry_count == (to_topic(l->t) ? publish_lines(&l->template->entry) : HF_BATCH_MAX) ||
+    if (l->entry_count >= batch_lines(l) ||
         (l->entry_count > 0 && l->entry_bytes + line->len > BATCH_BYTES)) {
         send_batch(l);
         if (l->stopped) {
