@@ -434,6 +434,9 @@
     X(LAG, 954, "lag", "uint") \
     X(MAY_REST, 955, "may_rest", "bool") \
     X(RECALLED, 956, "recalled", "bytes") \
+    X(TASK, 957, "task", "text") \
+    X(ONLY_IDS, 958, "only_ids", "bool") \
+    X(IN_STEPS, 959, "in_steps", "bool") \
     X(TOKEN_EXPIRES_AT, 985, "token_expires_at", "int")
 
 #endif

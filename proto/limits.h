@@ -17,6 +17,7 @@
 #define LIMIT_TAG 64u
 #define LIMIT_KEYS 8u
 #define LIMIT_KEY 128u
+#define LIMIT_TASK 1024u                /* the name of a task, and a pattern for it */
 #define LIMIT_GROUP 128u
 #define LIMIT_DEDUP_ID 128u
 #define LIMIT_ATTRIBUTES 64u

@@ -1611,6 +1611,12 @@ static int check_redrive_start(struct decode *d, const struct op_redrive_start *
         return refuse(d, HF_E_INVALID_ARGUMENT, "target",
                       "is missing: moving a whole queue requires a target queue");
     }
+    if (redrive->in_steps && !redrive->dry_run) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "in_steps", "requires dry_run: add that, or leave it out");
+    }
+    if (redrive->cursor.data != NULL && !redrive->in_steps) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "cursor", "requires in_steps: add that, or leave it out");
+    }
     return HF_OK;
 }
 

@@ -912,6 +912,9 @@ struct op_peek {
     /* only the messages with this tag. A page can then be empty too; 1..LIMIT_TAG
      * bytes */
     struct slice tag;
+    /* only the messages whose attribute `task`, or its part after a dot, matches
+     * this shell pattern. A page can then be empty too; 1..LIMIT_TASK bytes */
+    struct slice task;
 };
 
 struct op_stats {
@@ -1314,6 +1317,11 @@ struct op_redrive_start {
     /* with `target`: also move scheduled messages and, without a filter, recurring
      * rules. Each message keeps its due time, order, counters and ttl */
     bool whole;
+    /* with `dry_run`: the node may count without a task. The response then has the
+     * `redrive` 0, and a `cursor` until the counts are complete */
+    bool in_steps;
+    /* with `in_steps`: from the previous response; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
 };
 
 struct op_redrive_control {
@@ -1778,6 +1786,10 @@ struct op_failed_list {
     /* Unix ms: only those whose last failure is known, and was at or after this
      * time; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms since;
+    /* only the tasks whose name matches, as in PEEK; 1..LIMIT_TASK bytes */
+    struct slice task;
+    /* return `entries` instead of `messages`; a node before level 11 ignores it */
+    bool only_ids;
 };
 
 struct op_failed_entry {
@@ -1877,6 +1889,10 @@ struct op_retrying_list {
     /* Unix ms: only those whose last failure is known, and was at or after this
      * time; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms since;
+    /* only the tasks whose name matches, as in PEEK; 1..LIMIT_TASK bytes */
+    struct slice task;
+    /* return `entries` instead of `messages`; a node before level 11 ignores it */
+    bool only_ids;
 };
 
 struct op_retrying_change {
@@ -2779,6 +2795,8 @@ struct op_redrive_list_reply {
     /* ordered by number; 0..LIMIT_REDRIVES (by number; START, CONTROL: one) */
     struct op_redrive_info *redrives;
     uint32_t count;
+    /* with `in_steps`: repeat the request with it; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
 };
 
 struct op_recur_set_reply {
@@ -3068,6 +3086,8 @@ struct op_failed_list_reply {
     uint32_t error_count;
     /* repeat the request with it; absent on the last page; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+    struct op_failed_entry *entries; /* with `only_ids`: the messages; 0..LIMIT_LIST */
+    uint32_t entry_count;
 };
 
 struct op_failed_reply {

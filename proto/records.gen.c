@@ -1054,6 +1054,9 @@ static const struct field op_peek_fields[] = {
     {.number = FIELD_TAG, .kind = KIND_TEXT, .offset = offsetof(struct op_peek, tag),
      .low = 1, .high = LIMIT_TAG,
      .meaning = "only the messages with this tag. A page can then be empty too"},
+    {.number = FIELD_TASK, .kind = KIND_TEXT, .offset = offsetof(struct op_peek, task),
+     .low = 1, .high = LIMIT_TASK,
+     .meaning = "only the messages whose attribute `task`, or its part after a dot, matches this shell pattern. A page can then be empty too"},
 };
 
 static uint64_t op_peek_present(const void *base)
@@ -1069,7 +1072,8 @@ static uint64_t op_peek_present(const void *base)
            (uint64_t)(r->to.set) << 5 |
            (uint64_t)(r->retry) << 6 |
            (uint64_t)(r->group.data != NULL) << 7 |
-           (uint64_t)(r->tag.data != NULL) << 8;
+           (uint64_t)(r->tag.data != NULL) << 8 |
+           (uint64_t)(r->task.data != NULL) << 9;
 }
 
 static const struct field op_stats_fields[] = {
@@ -1976,6 +1980,12 @@ static const struct field op_redrive_start_fields[] = {
     {.number = FIELD_WHOLE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(2),
      .offset = offsetof(struct op_redrive_start, whole), .high = 1,
      .meaning = "with `target`: also move scheduled messages and, without a filter, recurring rules. Each message keeps its due time, order, counters and ttl"},
+    {.number = FIELD_IN_STEPS, .kind = KIND_BOOL, .flags = FIELD_HARMLESS_BELOW,
+     .offset = offsetof(struct op_redrive_start, in_steps), .high = 1,
+     .meaning = "with `dry_run`: the node may count without a task. The response then has the `redrive` 0, and a `cursor` until the counts are complete"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES, .flags = FIELD_HARMLESS_BELOW,
+     .offset = offsetof(struct op_redrive_start, cursor), .high = LIMIT_CURSOR,
+     .meaning = "with `in_steps`: from the previous response"},
 };
 
 static uint64_t op_redrive_start_present(const void *base)
@@ -1989,7 +1999,9 @@ static uint64_t op_redrive_start_present(const void *base)
            (uint64_t)(r->rate != 0) << 3 |
            (uint64_t)(r->limit != 0) << 4 |
            (uint64_t)(r->dry_run) << 5 |
-           (uint64_t)(r->whole) << 6;
+           (uint64_t)(r->whole) << 6 |
+           (uint64_t)(r->in_steps) << 7 |
+           (uint64_t)(r->cursor.data != NULL) << 8;
 }
 
 static const struct field op_redrive_control_fields[] = {
@@ -3161,6 +3173,12 @@ static const struct field op_failed_list_fields[] = {
     {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS, .flags = FIELD_TIME,
      .offset = offsetof(struct op_failed_list, since), .high = LIMIT_TIME_MAX_MS,
      .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
+    {.number = FIELD_TASK, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_failed_list, task), .low = 1, .high = LIMIT_TASK,
+     .meaning = "only the tasks whose name matches, as in PEEK"},
+    {.number = FIELD_ONLY_IDS, .kind = KIND_BOOL, .flags = FIELD_HARMLESS_BELOW,
+     .offset = offsetof(struct op_failed_list, only_ids), .high = 1,
+     .meaning = "return `entries` instead of `messages`; a node before level 11 ignores it"},
 };
 
 static uint64_t op_failed_list_present(const void *base)
@@ -3178,7 +3196,9 @@ static uint64_t op_failed_list_present(const void *base)
            (uint64_t)(r->tag.data != NULL) << 7 |
            (uint64_t)(r->key.data != NULL) << 8 |
            (uint64_t)(r->group.data != NULL) << 9 |
-           (uint64_t)(r->since.set) << 10;
+           (uint64_t)(r->since.set) << 10 |
+           (uint64_t)(r->task.data != NULL) << 11 |
+           (uint64_t)(r->only_ids) << 12;
 }
 
 static const struct field op_failed_entry_fields[] = {
@@ -3438,6 +3458,12 @@ static const struct field op_retrying_list_fields[] = {
     {.number = FIELD_SINCE, .kind = KIND_OPTIONAL_MS, .flags = FIELD_TIME,
      .offset = offsetof(struct op_retrying_list, since), .high = LIMIT_TIME_MAX_MS,
      .meaning = "Unix ms: only those whose [last failure](troubleshooting.md#select-by-time) is known, and was at or after this time"},
+    {.number = FIELD_TASK, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_retrying_list, task), .low = 1, .high = LIMIT_TASK,
+     .meaning = "only the tasks whose name matches, as in PEEK"},
+    {.number = FIELD_ONLY_IDS, .kind = KIND_BOOL, .flags = FIELD_HARMLESS_BELOW,
+     .offset = offsetof(struct op_retrying_list, only_ids), .high = 1,
+     .meaning = "return `entries` instead of `messages`; a node before level 11 ignores it"},
 };
 
 static uint64_t op_retrying_list_present(const void *base)
@@ -3456,7 +3482,9 @@ static uint64_t op_retrying_list_present(const void *base)
            (uint64_t)(r->key.data != NULL) << 8 |
            (uint64_t)(r->group.data != NULL) << 9 |
            (uint64_t)(r->include_ready) << 10 |
-           (uint64_t)(r->since.set) << 11;
+           (uint64_t)(r->since.set) << 11 |
+           (uint64_t)(r->task.data != NULL) << 12 |
+           (uint64_t)(r->only_ids) << 13;
 }
 
 static const struct field op_retrying_change_fields[] = {
@@ -6138,6 +6166,9 @@ static const struct field op_redrive_list_reply_fields[] = {
      .offset_more = offsetof(struct op_redrive_list_reply, count),
      .high = LIMIT_REDRIVES, .record = &op_redrive_info_record,
      .meaning = "ordered by number"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_redrive_list_reply, cursor), .high = LIMIT_CURSOR,
+     .meaning = "with `in_steps`: repeat the request with it"},
 };
 
 static uint64_t op_redrive_list_reply_present(const void *base)
@@ -6145,7 +6176,8 @@ static uint64_t op_redrive_list_reply_present(const void *base)
     const struct op_redrive_list_reply *r = base;
 
     return 0x0U |
-           (uint64_t)(r->count > 0) << 0;
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->cursor.data != NULL) << 1;
 }
 
 static const struct field op_recur_set_reply_fields[] = {
@@ -6987,6 +7019,11 @@ static const struct field op_failed_list_reply_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_failed_list_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "repeat the request with it; absent on the last page"},
+    {.number = FIELD_ENTRIES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_failed_list_reply, entries),
+     .offset_more = offsetof(struct op_failed_list_reply, entry_count),
+     .high = LIMIT_LIST, .record = &op_failed_entry_record,
+     .meaning = "with `only_ids`: the messages"},
 };
 
 static uint64_t op_failed_list_reply_present(const void *base)
@@ -6996,7 +7033,8 @@ static uint64_t op_failed_list_reply_present(const void *base)
     return 0x0U |
            (uint64_t)(r->count > 0) << 0 |
            (uint64_t)(r->error_count > 0) << 1 |
-           (uint64_t)(r->cursor.data != NULL) << 2;
+           (uint64_t)(r->cursor.data != NULL) << 2 |
+           (uint64_t)(r->entry_count > 0) << 3;
 }
 
 static const struct field op_failed_reply_fields[] = {

@@ -97,8 +97,6 @@ struct hf_messages;
 void tool_show_message(const struct tool *t, const struct hf_messages *messages, size_t which);
 /* The same for all of them. */
 void tool_show_peeked(const struct tool *t, const struct hf_messages *messages);
-/* The same for those that --task selects, while *left lasts. True: it did not last. */
-bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int64_t *left);
 
 /* tool_schedule.c */
 /* Read the second word as an id, or --key. Returns TOOL_DONE, or has complained. */

@@ -17,16 +17,16 @@ static int list_messages(struct selection *s, int64_t limit)
     bool more = true;
 
     while (more && left > 0) {
-        struct op_request request =
-            selection_list_request(s, false, s->task != NULL ? LIMIT_LIST : left);
+        struct op_request request = selection_list_request(s, SELECTION_MESSAGES, left);
         struct client_answer *answer = NULL;
         int rc = tool_ask(s->t, &request, selection_convert_page, &answer);
 
         if (rc != TOOL_DONE) {
             return rc;
         }
-        more = tool_show_selected(s->t, &answer->messages, &left) ||
-               selection_turn_page(s, answer->reply.failed_list.cursor);
+        tool_show_peeked(s->t, &answer->messages);
+        left -= (int64_t)answer->messages.count;
+        more = selection_turn_page(s, answer->reply.failed_list.cursor);
         client_answer_free(answer);
     }
     if (left == limit && !s->t->json) {
@@ -158,7 +158,8 @@ static int list_errors(struct selection *s, int64_t limit)
     int rc = TOOL_DONE;
 
     for (bool more = true; more && rc == TOOL_DONE;) {
-        struct op_request request = selection_list_request(s, true, LIMIT_LIST);
+        struct op_request request =
+            selection_list_request(s, SELECTION_ERRORS, LIMIT_LIST);
         struct client_answer *answer = NULL;
 
         rc = tool_ask(s->t, &request, NULL, &answer);
@@ -191,9 +192,6 @@ int tool_failed_list(struct tool *t)
     if (s.all && tool_flag(t, "error") != NULL) {
         return tool_usage(t, "give --error or --all, not both");
     }
-    if (by_error && s.task != NULL) {
-        return tool_usage(t, "give --by-error or --task, not both");
-    }
     if (!tool_flag_number(t, "limit", 1, INT64_MAX, &has_limit, &limit)) {
         return TOOL_USAGE;
     }
@@ -204,7 +202,7 @@ int tool_failed_list(struct tool *t)
     if (!has_limit) {
         limit = t->json ? INT64_MAX : LIST_DEFAULT;
     }
-    rc = !by_error && (s.all || s.task != NULL || tool_flag(t, "error") != NULL ||
+    rc = !by_error && (s.all || s.task.len > 0 || tool_flag(t, "error") != NULL ||
                        selection_is_narrowed(&s))
              ? list_messages(&s, limit)
              : list_errors(&s, limit);

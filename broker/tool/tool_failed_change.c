@@ -1,14 +1,13 @@
 /* tool_failed_change.c: `failed retry`, `failed park` and `failed delete`.
  *
  * The cluster selects and changes the messages in steps. For --task and --rate, this command lists
- * them first, and then changes them by their ids. */
+ * their ids first, and then changes them by those. */
 #include "broker/tool/tool_selection.h"
 
 #include "broker/base/progress.h"
 #include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_pace.h"
-#include "broker/tool/tool_task.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -145,16 +144,21 @@ static int change_entries(struct change *c, struct op_failed_entry *entries,
     return rc;
 }
 
-/* Append the ids of the command line to `found`, as entries of a request. */
+/* Append an entry of a request. A failed write shows in ferror. */
+static void append_id(FILE *found, struct message_id id)
+{
+    (void)fwrite(&(struct op_failed_entry){true, id}, sizeof(struct op_failed_entry), 1,
+                 found);
+}
+
+/* Append the ids of the command line to `found`. */
 static void find_named(const struct tool *t, FILE *found)
 {
     for (unsigned i = 1; i < t->word_count; i++) {
         struct hf_id id;
 
         (void)format_read_id(t->words[i], &id); /* read_change has checked it */
-        /* A failed write shows in ferror. */
-        (void)fwrite(&(struct op_failed_entry){true, {id.high, id.low}},
-                     sizeof(struct op_failed_entry), 1, found);
+        append_id(found, (struct message_id){id.high, id.low});
     }
 }
 
@@ -162,22 +166,24 @@ static void find_named(const struct tool *t, FILE *found)
 static int find_selected(struct selection *s, FILE *found)
 {
     for (bool more = true; more;) {
-        const struct op_request request = selection_list_request(s, false, LIMIT_LIST);
+        const struct op_request request =
+            selection_list_request(s, SELECTION_IDS, LIMIT_LIST);
         struct client_answer *answer = NULL;
-        const int rc = tool_ask(s->t, &request, selection_convert_page, &answer);
+        const int rc = tool_ask(s->t, &request, NULL, &answer);
 
         if (rc != TOOL_DONE) {
             return rc;
         }
-        for (size_t i = 0; i < answer->messages.count; i++) {
-            const struct hf_message *m = &answer->messages.items[i];
-            const struct op_failed_entry entry = {true, {m->id.high, m->id.low}};
+        const struct op_failed_list_reply *page = &answer->reply.failed_list;
 
-            if (tool_task_matches(m, s->task)) {
-                (void)fwrite(&entry, sizeof entry, 1, found); /* It shows in ferror. */
-            }
+        for (uint32_t i = 0; i < page->entry_count; i++) {
+            append_id(found, page->entries[i].id);
         }
-        more = selection_turn_page(s, answer->reply.failed_list.cursor);
+        for (uint32_t i = 0; i < page->count;
+             i++) { /* A leader of level 10 returns these. */
+            append_id(found, page->messages[i].id);
+        }
+        more = selection_turn_page(s, page->cursor);
         client_answer_free(answer);
     }
     return TOOL_DONE;
@@ -280,7 +286,7 @@ static int read_change(struct tool *t, enum retrying_action action, struct chang
     /* A deletion cannot be taken back, so it matches a part of an error only with --partial. */
     s->partial =
         s->partial && (action != RETRYING_DELETE || tool_flag(t, "partial") != NULL);
-    ways = has_ids + (tool_flag(t, "error") != NULL || s->task != NULL) + s->all;
+    ways = has_ids + (tool_flag(t, "error") != NULL || s->task.len > 0) + s->all;
     if (ways > 1 || (selection_is_narrowed(s) || s->since.set ? has_ids : ways == 0)) {
         return tool_usage(
             t, "give exactly one of: message IDs, --error or --all; "
@@ -322,7 +328,7 @@ static int change(struct tool *t, enum retrying_action action, const char *done)
         return rc;
     }
     progress_start(t->progress, stderr, t->command->name, PROGRESS_MESSAGES);
-    rc = t->word_count > 1 || c.selection.task != NULL || c.rate != 0
+    rc = t->word_count > 1 || c.selection.task.len > 0 || c.rate != 0
              ? change_by_ids(&c)
              : change_selected(&c);
     progress_clear(t->progress);

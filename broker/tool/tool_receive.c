@@ -261,21 +261,7 @@ void tool_show_peeked(const struct tool *t, const struct hf_messages *messages)
     }
 }
 
-bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int64_t *left)
-{
-    for (size_t i = 0; i < messages->count; i++) {
-        if (tool_task_matches(&messages->items[i], tool_flag(t, "task"))) {
-            if (*left == 0) {
-                return true;
-            }
-            tool_show_message(t, messages, i);
-            --*left;
-        }
-    }
-    return false;
-}
-
-/* The library has no function for a peek of one group or tag. */
+/* The library has no function for a peek of one group, tag or task. */
 static int peek_page(struct tool *t, const struct op_peek *op, struct hf_messages **out,
                      struct hf_error *error)
 {
@@ -303,10 +289,12 @@ int tool_peek(struct tool *t)
     struct hf_error error;
     int64_t limit = 10;
     struct slice tag;
+    struct slice task;
     bool has;
 
     if (client == NULL || !tool_flag_number(t, "limit", 1, 1000000000, &has, &limit) ||
         !selection_read_name(t, "tag", LIMIT_TAG, &tag) ||
+        !selection_read_name(t, "task", LIMIT_TASK, &task) ||
         (group != NULL && tool_check_group(t, group) != TOOL_DONE)) {
         return TOOL_USAGE;
     }
@@ -316,24 +304,26 @@ int tool_peek(struct tool *t)
                           state_name);
     }
     do {
-        unsigned page = limit < 100 && tool_flag(t, "task") == NULL ? (unsigned)limit : 100;
+        unsigned page = limit < LIMIT_LIST ? (unsigned)limit : LIMIT_LIST;
         const struct op_peek op = {
             .queue = slice_text(t->words[0]),
             .state = retrying ? MESSAGE_SCHEDULED : (enum message_state)state,
             .retry = retrying,
             .group = group != NULL ? slice_text(group) : (struct slice){0},
             .tag = tag,
+            .task = task,
             .cursor = client_slice(cursor),
             .limit = page};
 
         if (peek_page(t, &op, &messages, &error) != HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }
-        if (messages->count == 0 && cursor.data == NULL && state_name == NULL && tag.len == 0 &&
-            isatty(STDOUT_FILENO)) {
+        if (messages->count == 0 && cursor.data == NULL && state_name == NULL &&
+            tag.len + task.len == 0 && isatty(STDOUT_FILENO)) {
             fprintf(stderr, "no ready messages; use --state to see the others\n");
         }
-        (void)tool_show_selected(t, messages, &limit);
+        tool_show_peeked(t, messages);
+        limit -= (int64_t)messages->count;
         cursor.data = NULL;
         if (messages->cursor.data != NULL &&
             messages->cursor.len <= sizeof cursor_bytes) {

@@ -1,5 +1,7 @@
 /* tool_redrive.c: redrive start, status, list, pause, resume, cancel; queue move, which is
  * such a task, too. */
+#include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "proto/clock.h"
@@ -8,6 +10,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define LOOK_MS 50
@@ -56,8 +59,11 @@ static void print_redrive(const struct tool *t, const struct hf_redrive *r)
         print_json(r);
         return;
     }
-    printf("%" PRIu64 "  %s  %.*s -> ", r->number, state_name(r->state),
-           (int)r->source.len, (const char *)r->source.data);
+    if (r->number != 0) {
+        printf("%" PRIu64 "  ", r->number);
+    }
+    printf("%s  %.*s -> ", state_name(r->state), (int)r->source.len,
+           (const char *)r->source.data);
     if (r->target.data != NULL) {
         printf("%.*s", (int)r->target.len, (const char *)r->target.data);
     } else {
@@ -148,6 +154,53 @@ static int follow(struct tool *t, struct hf_client *client, struct hf_redrives *
     return TOOL_DONE;
 }
 
+static struct slice optional_text(const char *text)
+{
+    return text != NULL ? slice_text(text) : (struct slice){0};
+}
+
+/* A dry run, in steps that are not logged. If the cluster starts a task instead, follow that. */
+static int count_in_steps(struct tool *t, const struct hf_redrive_start *start, bool whole,
+                          int64_t wait_ms, uint64_t total)
+{
+    struct op_request request = {.op = OP_REDRIVE_START,
+                                 .redrive_start = {.queue = slice_text(start->queue),
+                                                   .target = optional_text(start->target),
+                                                   .filter = optional_text(start->filter),
+                                                   .rate = start->rate,
+                                                   .limit = start->limit,
+                                                   .whole = whole,
+                                                   .dry_run = true,
+                                                   .in_steps = true}};
+    uint8_t cursor[LIMIT_CURSOR];
+    uint8_t why[LIMIT_REASON];
+    size_t why_len = 0;
+
+    for (;;) {
+        struct client_answer *answer;
+        const int rc = tool_ask(t, &request, client_convert_redrives, &answer);
+
+        if (rc != TOOL_DONE) {
+            return rc;
+        }
+        const struct slice next = answer->reply.redrive_list.cursor;
+        struct hf_redrive *r = (struct hf_redrive *)&answer->redrives.items[0];
+
+        if (r->last_error.len > 0) { /* Each step knows only its own. */
+            why_len = MIN(r->last_error.len, sizeof why);
+            memcpy(why, r->last_error.data, why_len);
+        } else if (why_len > 0) {
+            r->last_error = hf_data(why, why_len);
+        }
+        if (next.len == 0) {
+            return follow(t, tool_client(t), &answer->redrives, wait_ms, total);
+        }
+        request.redrive_start.cursor = slice_of(memcpy(cursor, next.data, next.len), next.len);
+        progress_report(t->progress, r->matched, total);
+        client_answer_free(answer);
+    }
+}
+
 typedef int (*start_fn)(struct hf_client *client, const struct hf_redrive_start *start,
                         struct hf_redrives **out, struct hf_error *error);
 
@@ -187,6 +240,9 @@ static int begin(struct tool *t, start_fn call, const char *target, struct hf_me
         if (error.unreachable) {
             return tool_refused(t, t->words[0], &error);
         }
+    }
+    if (start.dry_run) {
+        return count_in_steps(t, &start, call == hf_queue_move, wait_ms, total);
     }
     if (call(client, &start, &redrives, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);

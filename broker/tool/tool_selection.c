@@ -45,7 +45,6 @@ int selection_read(struct tool *t, struct selection *s)
         .t = t,
         .retrying = tool_flag(t, "retrying") != NULL,
         .all = tool_flag(t, "all") != NULL,
-        .task = tool_flag(t, "task"),
     };
     if (error != NULL && strlen(error) == SELECTION_ID_TEXT - 1 &&
         encoding_from_hex(slice_text(error), s->id_bytes)) {
@@ -57,6 +56,7 @@ int selection_read(struct tool *t, struct selection *s)
     return selection_read_name(t, "tag", LIMIT_TAG, &s->tag) &&
                    selection_read_name(t, "key", LIMIT_KEY, &s->key) &&
                    selection_read_name(t, "group", LIMIT_GROUP, &s->group) &&
+                   selection_read_name(t, "task", LIMIT_TASK, &s->task) &&
                    read_since(t, &s->since)
                ? TOOL_DONE
                : TOOL_USAGE;
@@ -77,7 +77,7 @@ void selection_print_none(FILE *out, const struct selection *s)
     static const char *const flags[] = {"error", "tag", "key", "group"};
     const char *joint = "with";
 
-    fprintf(out, "no %s%s", selection_noun(s), s->task != NULL ? " of this task" : "");
+    fprintf(out, "no %s%s", selection_noun(s), s->task.len > 0 ? " of this task" : "");
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (tool_flag(s->t, flags[i]) != NULL) {
             fprintf(out, " %s this %s", joint, flags[i]);
@@ -102,14 +102,15 @@ bool selection_turn_page(struct selection *s, struct slice cursor)
     return s->cursor.data != NULL;
 }
 
-struct op_request selection_list_request(const struct selection *s, bool by_error,
-                                         int64_t limit)
+struct op_request selection_list_request(const struct selection *s,
+                                         enum selection_page page, int64_t limit)
 {
 #define FIELDS                                                                         \
-    .queue = slice_text(s->t->words[0]), .by_error = by_error,                         \
-    .error_id = s->error_id, .last_error = s->error, .partial = s->partial,            \
-    .tag = s->tag, .key = s->key, .group = s->group, .cursor = s->cursor,              \
-    .since = s->since, .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
+    .queue = slice_text(s->t->words[0]), .by_error = page == SELECTION_ERRORS,         \
+    .only_ids = page == SELECTION_IDS, .error_id = s->error_id,                        \
+    .last_error = s->error, .partial = s->partial, .tag = s->tag, .key = s->key,       \
+    .group = s->group, .task = s->task, .cursor = s->cursor, .since = s->since,        \
+    .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
     return s->retrying
                ? (struct op_request){.op = OP_RETRYING_LIST,
                                      .retrying_list = {FIELDS, .include_ready = true}}
@@ -147,7 +148,8 @@ static void hint_beyond_dead_letters(const struct tool *t,
 static int hint_at_due_retries(struct tool *t)
 {
     const struct selection retries = {.t = t, .retrying = true};
-    const struct op_request request = selection_list_request(&retries, true, 1);
+    const struct op_request request =
+        selection_list_request(&retries, SELECTION_ERRORS, 1);
     struct client_answer *answer = NULL;
     const int rc = tool_ask(t, &request, NULL, &answer);
 

@@ -16,7 +16,7 @@ struct selection {
         retrying; /* The messages that wait for a retry, instead of the dead letters. */
     bool all;
     bool partial; /* `error` may be a part of a message's error. */
-    const char *task;
+    struct slice task;
     struct slice error_id;
     struct slice error;
     struct slice tag;
@@ -45,8 +45,10 @@ void selection_print_none(FILE *out, const struct selection *s);
 /* Name the failed messages of the queue that the selection has not looked at. */
 int selection_hint_at_others(struct selection *s);
 
-struct op_request selection_list_request(const struct selection *s, bool by_error,
-                                         int64_t limit);
+enum selection_page { SELECTION_MESSAGES, SELECTION_ERRORS, SELECTION_IDS };
+
+struct op_request selection_list_request(const struct selection *s,
+                                         enum selection_page page, int64_t limit);
 /* A client_convert_fn for a page of messages. */
 int selection_convert_page(struct client_answer *answer);
 /* False: that was the last page. */

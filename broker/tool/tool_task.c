@@ -3,11 +3,9 @@
 
 #include "broker/tool/tool_format.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define NAME_BYTES     1024
 #define ARGUMENT_BYTES 200
 
 static struct hf_bytes name_of(const struct hf_message *message)
@@ -21,23 +19,6 @@ static struct hf_bytes name_of(const struct hf_message *message)
         }
     }
     return hf_text("");
-}
-
-bool tool_task_matches(const struct hf_message *message, const char *pattern)
-{
-    const struct hf_bytes name = name_of(message);
-    char text[NAME_BYTES];
-
-    if (pattern == NULL || name.len == 0) {
-        return pattern == NULL;
-    }
-    (void)snprintf(text, sizeof text, ".%.*s", (int)name.len, (const char *)name.data);
-    for (const char *dot = text; dot != NULL; dot = strchr(dot + 1, '.')) {
-        if (fnmatch(pattern, dot + 1, 0) == 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Celery's text for a list or a dictionary, or Django's JSON. Returns whether it had any. */

@@ -8,10 +8,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-/* Does a shell pattern match the task's name, or the part after one of its dots? NULL
- * matches every message. */
-bool tool_task_matches(const struct hf_message *message, const char *pattern);
-
 /* Print it as a call, as in shop.charge(17). False: it is no task, and nothing was printed. */
 bool tool_task_print(FILE *out, const struct hf_message *message);
 

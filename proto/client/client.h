@@ -316,6 +316,11 @@ int client_decode_kept(struct slice message, enum op_code op,
 void client_note_stamp(struct hf_client *c, unsigned node, const struct op_reply *reply,
                        int64_t written_ms);
 
+/* ---- redrives (client_redrive.c) ---- */
+
+/* Into kept->redrives. HF_E_MEMORY_LOW. */
+int client_convert_redrives(struct client_answer *kept);
+
 /* ---- messages (client_receive.c) ---- */
 
 /* Into kept->messages. HF_E_PROTOCOL, HF_E_MEMORY_LOW. */

@@ -105,6 +105,8 @@ bool client_may_repeat(const struct op_request *r)
         return !r->reclaim.has_id;
     case OP_TRANSFER:
         return r->transfer.node != 0;
+    case OP_REDRIVE_START:
+        return (r->redrive_start.dry_run != 0 && r->redrive_start.in_steps != 0);
     case OP_QUEUE_PURGE_GROUP:
         return r->queue_purge_group.cursor.len != 0;
     case OP_PUSH_SET:

@@ -1,7 +1,7 @@
 /* client_redrive.c: the calls of holdfast.h about redrives. */
 #include "proto/client/client.h"
 
-static int convert(struct client_answer *kept)
+int client_convert_redrives(struct client_answer *kept)
 {
     const struct op_redrive_list_reply *reply = &kept->reply.redrive_list;
     struct hf_redrive *items =
@@ -37,7 +37,7 @@ static int run(struct hf_client *c, struct client_call *call, struct hf_redrives
                struct hf_error *error)
 {
     struct client_answer *answer;
-    int rc = client_ask(c, call, convert, &answer, error);
+    int rc = client_ask(c, call, client_convert_redrives, &answer, error);
 
     if (rc != HF_OK) {
         return rc;

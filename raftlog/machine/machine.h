@@ -274,6 +274,11 @@ bool machine_read_is_spent(const struct machine *m, uint64_t mark);
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
                   struct arena *arena, struct op_reply *reply);
 
+/* Answer a step of a selection or of a dry run without the log, if it would change nothing. False:
+ * the request must be proposed. That includes one that its check rejects. */
+bool machine_answer_step(struct machine *m, const struct op_request *request,
+                         struct arena *arena, struct op_reply *reply);
+
 /* One function for each of them. */
 void machine_queue_show(struct machine *m, const struct op_queue_show *op,
                         int64_t now_ms, struct arena *arena, struct op_reply *reply);

@@ -5,6 +5,7 @@
 #include "proto/crc32c.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
+#include "proto/pack.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/message_checksum.h"
 #include "raftlog/machine/removal.h"
@@ -798,6 +799,26 @@ static bool payload_copy(struct store *s, uint64_t id, const struct message *m,
         len -= n;
     }
     return true;
+}
+
+struct slice message_text_attribute(struct slice attributes, const char *name)
+{
+    struct pack_reader r;
+    struct pack_scalar value;
+    struct slice key;
+    uint32_t count = 0;
+
+    pack_reader_init(&r, attributes);
+    if (attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
+        return (struct slice){0};
+    }
+    while (count-- > 0 && pack_read_bytes(&r, &key) == HF_OK &&
+           pack_read_scalar(&r, &value) == HF_OK) {
+        if (value.type == PACK_TEXT && slice_equal(key, slice_text(name))) {
+            return value.bytes;
+        }
+    }
+    return (struct slice){0};
 }
 
 int message_field(struct store *s, uint64_t id, enum message_field kind, uint8_t *copy,

@@ -265,6 +265,8 @@ int message_read_as_is(struct store *s, uint64_t id, struct arena *arena, struct
  * it is longer than `capacity`, or damaged. Unverified. */
 int message_field(struct store *s, uint64_t id, enum message_field kind, uint8_t *copy,
                   uint32_t capacity, struct slice *out);
+/* The attribute with this name, if it is a text; borrowed from `attributes`. */
+struct slice message_text_attribute(struct slice attributes, const char *name);
 
 /* The steps of which removal.h makes the removal of a message. */
 

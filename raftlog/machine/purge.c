@@ -64,11 +64,23 @@ struct purge {
     int64_t before_ms;
     uint32_t left;    /* of the work this command may do */
     uint64_t removed; /* messages */
+    bool only_looks;  /* It changes nothing, and ends at the first record that it would remove. */
+    bool has_work;    /* It has ended there. */
 };
 
 static void spend(struct purge *p, uint32_t cost)
 {
     p->left -= cost < p->left ? cost : p->left;
+}
+
+/* Whether the record under the cursor may be removed. */
+static bool may_remove(struct purge *p)
+{
+    if (p->only_looks) {
+        p->has_work = true;
+        p->left = 0;
+    }
+    return !p->only_looks;
 }
 
 /* What became so only since it began is not meant. */
@@ -108,14 +120,19 @@ static bool visit(struct purge *p, enum message_state state, int64_t time_ms,
     }
     if (place_is_purged(p->q, id, &slot)) {
         /* The sweep of an earlier purge has not come by yet. */
-        store_drop(p->m->store, place_tree(state));
-        spend(p, 1 + place_sweep(p->m, p->q, id, &slot) / 16);
+        if (may_remove(p)) {
+            store_drop(p->m->store, place_tree(state));
+            spend(p, 1 + place_sweep(p->m, p->q, id, &slot) / 16);
+        }
         return store_status(p->m->store) == HF_OK;
     }
     if ((place_came(id, &slot) >= p->floor_id && !is_late_copy(p, state, id, &slot)) ||
         !tags_match(p->m, id, &slot, p->tag) ||
         (p->group.len > 0 && !group_select_covers(p->m, p->group, id, &slot))) {
         spend(p, 1);
+        return true;
+    }
+    if (!may_remove(p)) {
         return true;
     }
     inventory_report(p->m, id, &slot, (struct place){.state = state, .due_ms = time_ms});
@@ -206,7 +223,9 @@ static void purge_grouped(struct purge *p)
         struct slice entry;
 
         if (value.len == 8 && bytes_get_u64(value.data) < p->q->floor_id) {
-            store_drop(p->m->store, TREE_DUE);
+            if (may_remove(p)) {
+                store_drop(p->m->store, TREE_DUE);
+            }
             spend(p, 1);
             continue;
         }
@@ -287,18 +306,6 @@ struct slice purge_history_cursor(const struct machine *m, enum purge_history pa
     return encode_cursor(&p, at);
 }
 
-static struct slice next_cursor(struct purge *p)
-{
-    uint8_t at[PURGE_CURSOR_BYTES];
-    struct slice cursor = encode_cursor(p, at);
-
-    cursor.data = arena_copy(&p->m->arena, at, sizeof at);
-    if (cursor.data == NULL) {
-        store_fail(p->m->store, HF_E_MEMORY_LOW);
-    }
-    return cursor;
-}
-
 static bool is_cursor(struct slice cursor, uint8_t phases)
 {
     return cursor.len == PURGE_CURSOR_BYTES && cursor.data[0] < phases &&
@@ -365,18 +372,31 @@ static void begin(struct purge *p, struct slice cursor)
                             .id = bytes_get_u64(cursor.data + 33)};
 }
 
-static void end_step(struct purge *p, struct op_count_reply *reply)
+/* False: the arena is full. */
+static bool describe_step(const struct purge *p, struct arena *arena,
+                          struct op_count_reply *reply)
 {
-    queue_touch(&p->m->queues, p->q);
+    uint8_t at[PURGE_CURSOR_BYTES];
+
     reply->count = p->removed;
     reply->more = STEP_HIT(PURGE_RECORDS, p->left == 0);
     if (reply->more) {
-        reply->cursor = next_cursor(p);
+        reply->cursor = encode_cursor(p, at);
+        reply->cursor.data = arena_copy(arena, at, sizeof at);
+    }
+    return !reply->more || reply->cursor.data != NULL;
+}
+
+static void end_step(struct purge *p, struct op_count_reply *reply)
+{
+    queue_touch(&p->m->queues, p->q);
+    if (!describe_step(p, &p->m->arena, reply)) {
+        store_fail(p->m->store, HF_E_MEMORY_LOW);
     }
 }
 
-void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge *op,
-                struct op_count_reply *reply)
+static struct purge take_step(struct machine *m, struct queue *q,
+                              const struct op_queue_purge *op, bool only_looks)
 {
     static void (*const walks[PHASES])(struct purge *) = {
         [PHASE_SCHEDULED] = purge_scheduled, [PHASE_PARKED] = purge_parked,
@@ -388,7 +408,8 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
                       .states = states_of_request(op),
                       .tag = op->tag,
                       .before_ms = op->before.set ? op->before.value : INT64_MAX,
-                      .left = STEP(PURGE_RECORDS)};
+                      .left = STEP(PURGE_RECORDS),
+                      .only_looks = only_looks};
 
     begin(&p, op->cursor);
     if (covers_lag(op)) {
@@ -407,7 +428,27 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
         p.phase++;
         p.next = (struct next){0};
     }
+    return p;
+}
+
+void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge *op,
+                struct op_count_reply *reply)
+{
+    struct purge p = take_step(m, q, op, false);
+
     end_step(&p, reply);
+}
+
+/* A purge by tag covers neither the lag, nor the history, nor acked messages. */
+bool purge_step_is_idle(struct machine *m, const struct op_queue_purge *op, struct arena *arena,
+                        struct op_count_reply *reply)
+{
+    if (op->tag.len == 0 || op->history || (op->states & 1u << MESSAGE_ACKED) != 0) {
+        return false;
+    }
+    const struct purge p = take_step(m, queue_find(&m->queues, op->queue), op, true);
+
+    return !p.has_work && describe_step(&p, arena, reply);
 }
 
 void purge_ranges(struct machine *m, const struct queue *q, const struct op_queue_purge *op,
@@ -544,18 +585,16 @@ int check_queue_purge_group(struct machine *m, const struct op_queue_purge_group
     return HF_OK;
 }
 
-void apply_queue_purge_group(struct machine *m, const struct apply *a)
+static struct purge take_group_step(struct machine *m, const struct op_queue_purge_group *op,
+                                    bool only_looks)
 {
-    const struct op_queue_purge_group *op = &a->request->queue_purge_group;
     struct purge p = {.m = m,
                       .q = queue_find(&m->queues, op->queue),
                       .group = op->group,
                       .before_ms = INT64_MAX,
-                      .left = STEP(PURGE_RECORDS)};
+                      .left = STEP(PURGE_RECORDS),
+                      .only_looks = only_looks};
 
-    if (check_queue_purge_group(m, op, &a->reply->error) != HF_OK) {
-        return;
-    }
     begin(&p, op->cursor);
     while (p.phase < GROUP_LEFT && purge_group_phase(&p) && p.left > 0) {
         p.phase++;
@@ -565,8 +604,28 @@ void apply_queue_purge_group(struct machine *m, const struct apply *a)
         p.phase = GROUP_LEFT;
         purge_left_group(&p);
     }
+    return p;
+}
+
+void apply_queue_purge_group(struct machine *m, const struct apply *a)
+{
+    const struct op_queue_purge_group *op = &a->request->queue_purge_group;
+
+    if (check_queue_purge_group(m, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    struct purge p = take_group_step(m, op, false);
+
     end_step(&p, &a->reply->count);
     m->chain = machine_mix(m->chain, p.removed);
+}
+
+bool purge_group_step_is_idle(struct machine *m, const struct op_queue_purge_group *op,
+                              struct arena *arena, struct op_count_reply *reply)
+{
+    const struct purge p = take_group_step(m, op, true);
+
+    return !p.has_work && describe_step(&p, arena, reply);
 }
 
 static void add_group_range(const struct queue *q, uint32_t phase, const struct next *n,

@@ -23,6 +23,13 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
 int purge_check(struct machine *m, const struct op_queue_purge *op,
                 struct op_error *error);
 
+/* Whether this step of a purge by tag or by group would remove nothing. If so, `reply` is its
+ * response. These only read, and the request must have passed its check. */
+bool purge_step_is_idle(struct machine *m, const struct op_queue_purge *op, struct arena *arena,
+                        struct op_count_reply *reply);
+bool purge_group_step_is_idle(struct machine *m, const struct op_queue_purge_group *op,
+                              struct arena *arena, struct op_count_reply *reply);
+
 struct place_ranges;
 /* Where purge_some will look. */
 void purge_ranges(struct machine *m, const struct queue *q, const struct op_queue_purge *op,

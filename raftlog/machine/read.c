@@ -34,6 +34,7 @@
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/standing.h"
+#include "raftlog/machine/task_name.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
@@ -758,7 +759,17 @@ static void peek_range(struct machine *m, const struct queue *q,
             page_ends(reply, arena, last, r->key_len);
             return;
         }
-        if (is_purged(q, id, value) || !is_selected(m, op, id, value)) {
+        struct task_name_match task = {0};
+
+        if (!is_purged(q, id, value) && is_selected(m, op, id, value)) {
+            task = task_name_match(m, id, op->task);
+            skipped += task.extra_visits;
+        }
+        if (task.status != HF_OK) {
+            out_of_memory(reply);
+            return;
+        }
+        if (!task.is_selected) {
             skipped++;
         } else {
             int rc = peek_one(m, q, op->state, key, value, arena,
@@ -905,7 +916,7 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
     }
     if (reply->error.status == HF_OK && op->cursor.data == NULL &&
         reply->receive.cursor.data == NULL && !op->from.set && !op->to.set && !op->retry &&
-        op->group.len + op->tag.len == 0) {
+        op->group.len + op->tag.len + op->task.len == 0) {
         expect_counted(m, q, op->state, reply->receive.count + tally.lost);
     }
 }

@@ -9,12 +9,13 @@ HOLDFAST_LONG=1 uses ten times as many jobs and queues.
 import json
 import os
 import re
+import subprocess
 import sys
 import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from support import api, cli, enter_temporary_folder, metric, node_metrics, rows, start_cluster
+from support import api, cli, enter_temporary_folder, metric, node_metrics, rows, start_cluster, until
 
 SCALE = 10 if os.environ.get("HOLDFAST_LONG") == "1" else 1
 BATCH = 250
@@ -45,7 +46,21 @@ def measured(*words):
 
 def job(number):
     keys = [f"order-{number}", f"customer-{number % (JOBS // 50)}"]
-    return {"body": str(number), "keys": keys, "tag": "rare" if number in RARE else "usual"}
+    name = "rare" if number in RARE else "usual"
+    return {"body": str(number), "keys": keys, "tag": name, "attributes": {"task": f"shop.{name}"}}
+
+
+def fill_delayed(queue):
+    cli("queue", "create", queue)
+    for first in range(0, JOBS, BATCH):
+        entries = [job(number) for number in range(first, first + BATCH)]
+        api("send", queue=queue, entries=[{**one, "group": one["tag"], "delay": 3_600_000} for one in entries])
+
+
+def bytes_sent_for(*words):
+    """The command's output, and the bytes of the node's responses."""
+    before = metric("sent_bytes_total")
+    return cli(*words), metric("sent_bytes_total") - before
 
 
 def fill(queue, **settle):
@@ -55,6 +70,11 @@ def fill(queue, **settle):
         delay = {"delay": 3_600_000} if settle["kind"] == "fail" else {}
         entries = [{"receipt": message["receipt"], "reason": LONG_ERROR, **delay} for message in messages]
         assert len(api("settle", queue=queue, entries=entries, **settle)["results"]) == BATCH
+
+
+def ended_redrive(number):
+    until(lambda: rows("redrive", "status", str(number))[0]["state"] != "running", "the end of the redrive")
+    return rows("redrive", "status", str(number))[0]
 
 
 def ready_bodies(queue):
@@ -96,6 +116,74 @@ class FailedJobs(unittest.TestCase):
         self.assertEqual(output, "2 parked\n")
         self.assertLessEqual(entries, 8)
         self.assertEqual(rows("queue", "show", "hooks")[0]["parked"], 2)
+
+    def test_a_task_is_matched_on_the_node(self):
+        cli("queue", "create", "tasks")
+        fill("tasks", kind="reject")
+
+        output, sent = bytes_sent_for("failed", "list", "tasks", "--task", "rare", "--json")
+        self.assertEqual([int(json.loads(line)["body"]) for line in output.splitlines()], list(RARE))
+        self.assertLess(sent, JOBS)
+        self.assertEqual(rows("failed", "list", "tasks", "--task", "s*.r?re", "--by-error")[0]["count"], 2)
+
+        output, _, asked = measured("peek", "tasks", "--state", "parked", "--task", "shop.rare", "--json")
+        self.assertEqual(len(output.splitlines()), 2)
+        self.assertLess(asked, JOBS / 500)
+
+        output, sent = bytes_sent_for("failed", "delete", "tasks", "--task", "usual", "--dry-run")
+        self.assertEqual(output, f"{JOBS - 2} would be deleted\n")
+        self.assertLess(sent, 30 * JOBS)
+
+        for wrong in "", "are", "shop", "rare.*":
+            self.assertNotEqual(subprocess.call(["holdfast", "failed", "delete", "tasks", "--task", wrong]), 0)
+        output, entries, _ = measured("failed", "retry", "tasks", "--task", "rare")
+        self.assertEqual(output, "2 retried\n")
+        self.assertLessEqual(entries, 5)
+        self.assertEqual(ready_bodies("tasks"), list(RARE))
+
+
+class Backlogs(unittest.TestCase):
+    def test_a_purge_takes_entries_for_what_it_deletes(self):
+        for flag in "--group", "--tag":
+            queue = f"purged{flag}"
+            fill_delayed(queue)
+            _, entries, _ = measured("queue", "purge", queue, flag, "rare")
+            self.assertLessEqual(entries, 8)
+            self.assertEqual(rows("queue", "show", queue)[0]["scheduled"], JOBS - 2)
+
+    def test_a_dry_run_counts_as_a_task_does_without_the_log(self):
+        fill_delayed("source")
+        cli("queue", "create", "target", "max_message_bytes=1KiB")
+        cli("recur", "set", "source", "report", "x", "--every", "1d")
+        cli("send", "source", "x" * 2000, "--delay", "30m")  # The first step finds that it is too large.
+        cli("send", "source", "ready")
+        for fields, counts in ({}, (JOBS + 3, 1)), ({"filter": "rare"}, (2, 0)), ({"limit": 1500}, (1501, 1)):
+            flags = [f"--{name}={value}" for name, value in fields.items()]
+            output, entries, _ = measured("queue", "move", "source", "target", "--dry-run", "--json", *flags)
+            counted = json.loads(output)
+            self.assertLessEqual(entries, 2)
+            self.assertEqual((counted["matched"], counted["failed"]), counts)
+            started = api("redrive-start", queue="source", target="target", whole=True, dry_run=True, **fields)
+            task = ended_redrive(started["redrives"][0]["redrive"])
+            for name in "state", "matched", "moved", "failed", "last_error":
+                self.assertEqual(counted[name], task[name])
+
+    def test_lines_for_many_subscribers_go_in_small_publishes(self):
+        names = [f"reader/{number}" for number in range(1000)]
+        topic = {"name": "wide", "subscriptions": [{"queue": name} for name in names]}
+        Path("wide.json").write_text(json.dumps({"queues": [{"name": name} for name in names], "topics": [topic]}))
+        cli("apply", "wide.json")
+        cli("topic", "create", "narrow")
+        cli("topic", "subscribe", "narrow", names[0])
+
+        def publishes(topic, lines):
+            before = requests()
+            subprocess.run(["holdfast", "publish", topic, "--lines"], input=b"line\n" * lines, check=True)
+            return requests() - before
+
+        self.assertGreaterEqual(publishes("wide", 100), 25)
+        self.assertLess(publishes("narrow", 6400), 130)
+        self.assertEqual(rows("queue", "show", names[0])[0]["ready"], 6500)
 
 
 class Definitions(unittest.TestCase):

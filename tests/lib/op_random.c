@@ -691,6 +691,10 @@ static void make_consistent(struct dice *r, struct arena *arena,
     case OP_REDRIVE_START:
         request->redrive_start.whole =
             request->redrive_start.whole && request->redrive_start.target.data != NULL;
+        request->redrive_start.in_steps &= request->redrive_start.dry_run;
+        if (!request->redrive_start.in_steps) {
+            request->redrive_start.cursor = (struct slice){0};
+        }
         break;
     case OP_EXPLAIN:
         if (request->explain.has_id) {

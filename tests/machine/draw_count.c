@@ -210,6 +210,7 @@ void draw_counts_print(const struct draw_counts *c)
 static bool is_never_logged(enum op_code op, const struct field *f)
 {
     return f->number == FIELD_ON_DEPENDENTS ||
+           (op == OP_REDRIVE_START && (f->number == FIELD_IN_STEPS || f->number == FIELD_CURSOR)) ||
            (f->number == FIELD_DRY_RUN && (op == OP_QUEUE_SET || op == OP_POLICY_SET ||
                                            op == OP_TOPIC_SET || op == OP_TOPIC_HISTORY));
 }

@@ -79,6 +79,8 @@
     {OP_REDRIVE_START, 31, "limit={}", ""}, \
     {OP_REDRIVE_START, 147, "dry_run", ""}, \
     {OP_REDRIVE_START, 193, "whole", ""}, \
+    {OP_REDRIVE_START, 959, "in_steps", ""}, \
+    {OP_REDRIVE_START, 30, "continued", ""}, \
     {OP_REDRIVE_CONTROL, 23, "{}", ""}, \
     {OP_TOPIC_LABEL, 1, "queue={}", ""}, \
     {OP_TOPIC_LABEL, 230, "labels.{}", ""}, \

@@ -525,7 +525,7 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
-    if (op_is_read(request->op) || op_is_dry_run(request) || selection_continues(request)) {
+    if (op_is_read(request->op) || op_is_dry_run(request) || selection_may_be_idle(request)) {
         read_answer(d, s, request, fields, start_ns);
         return;
     }

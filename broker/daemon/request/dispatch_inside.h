@@ -219,9 +219,9 @@ void log_read(struct dispatch *d, struct dispatch_session *s, const struct op_re
 /* Fill in what the applied state says, or a rejection. The caller has made sure that it may. */
 void read_state(struct dispatch *d, struct dispatch_session *s,
                 const struct op_request *request, struct op_reply *reply);
-/* selection.c: whether this is a further step of a `failed` command. read_answer then calls
+/* selection.c: whether this is a step that may change nothing. read_answer then calls
  * selection_step, which responds or proposes it. */
-bool selection_continues(const struct op_request *request);
+bool selection_may_be_idle(const struct op_request *request);
 void selection_step(struct dispatch *d, struct dispatch_session *s,
                     const struct op_request *request, struct slice fields, uint64_t start_ns);
 /* At once, or when this node is sure that it leads. */

@@ -78,7 +78,7 @@ static void wait_for_turn(struct dispatch *d, struct request *r);
 static bool may_answer_now(const struct dispatch *d, const struct dispatch_session *s,
                            const struct op_request *request)
 {
-    return (s->stale_reads && !selection_continues(request)) || raftlog_surely_leads(d->log);
+    return (s->stale_reads && !selection_may_be_idle(request)) || raftlog_surely_leads(d->log);
 }
 
 void read_hold(struct request *r)
@@ -146,7 +146,7 @@ void read_answer(struct dispatch *d, struct dispatch_session *s,
         hold_read(d, s, request, NULL, start_ns);
         return;
     }
-    if (selection_continues(request)) {
+    if (selection_may_be_idle(request)) {
         selection_step(d, s, request, fields, start_ns);
         return;
     }
@@ -249,7 +249,7 @@ static void answer_held(struct dispatch *d, struct held_read *held)
                           &request, &error);
     request.id = r->id;
     request.op = r->op;
-    if (rc == HF_OK && selection_continues(&request)) {
+    if (rc == HF_OK && selection_may_be_idle(&request)) {
         take_held_step(d, held, &request);
         return;
     }

@@ -113,6 +113,10 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
                 slice_of(s->auth.token_hash, sizeof s->auth.token_hash);
         }
         return true;
+    case OP_REDRIVE_START: /* A dry run that needs a task counts from the beginning. */
+        request->redrive_start.in_steps = false;
+        request->redrive_start.cursor = (struct slice){0};
+        return request->redrive_start.dry_run;
     case OP_SESSION_OPEN:
         request->session_open.user = gate_session_owner(d, s, (struct slice){0});
         return request->session_open.user.data != NULL;

@@ -1,16 +1,18 @@
-/* selection.c: the further steps of a FAILED_RETRY, FAILED_DELETE or RETRYING_CHANGE.
+/* selection.c: the steps of the `failed` commands, of a purge by tag or group, and of a redrive's
+ * dry run.
  *
- * A selection may cover few messages of a large backlog. So the leader first tries each step as a
- * dry run. If that selects nothing, its response is that of the step, and nothing is logged.
- * Otherwise the request is logged as it came, and selects again when it is applied. A message that
- * has changed in between is therefore left alone.
+ * A selection may cover few messages of a large backlog. So the leader first looks whether a step
+ * would change anything. If not, it responds as to a read, and nothing is logged. Otherwise the
+ * request is logged, and selects again when it is applied. A message that has changed in between is
+ * therefore left alone.
  *
- * The first step is always logged, because it must follow the earlier requests of its connection. */
+ * The first step of a change is always logged, because it must follow the earlier requests of its
+ * connection. */
 #include "broker/daemon/request/dispatch_inside.h"
 
 #include <stdlib.h>
 
-bool selection_continues(const struct op_request *request)
+bool selection_may_be_idle(const struct op_request *request)
 {
     if (op_is_dry_run(request)) {
         return false;
@@ -22,38 +24,46 @@ bool selection_continues(const struct op_request *request)
         return request->failed_delete.cursor.len > 0;
     case OP_RETRYING_CHANGE:
         return request->retrying_change.cursor.len > 0;
+    case OP_QUEUE_PURGE:
+        return request->queue_purge.cursor.len > 0 && request->queue_purge.tag.len > 0;
+    case OP_QUEUE_PURGE_GROUP:
+        return request->queue_purge_group.cursor.len > 0;
+    case OP_REDRIVE_START:
+        return request->redrive_start.in_steps;
     default:
         return false;
     }
 }
 
-static struct op_request dry_run_of(struct op_request request)
+static void propose_step(struct dispatch *d, struct dispatch_session *s,
+                         struct op_request request, struct slice fields,
+                         uint64_t start_ns)
 {
-    if (request.op == OP_FAILED_RETRY) {
-        request.failed_retry.dry_run = true;
-    } else if (request.op == OP_FAILED_DELETE) {
-        request.failed_delete.dry_run = true;
+    struct op_error error = {0};
+    const int rc = rewrite_for_log(d, s, &request, &fields, &error);
+
+    if (rc == HF_OK) {
+        propose_request(d, s, &request, fields, start_ns);
     } else {
-        request.retrying_change.dry_run = true;
+        session_refuse(d, s, &request, rc, &error, start_ns);
     }
-    return request;
 }
 
 void selection_step(struct dispatch *d, struct dispatch_session *s,
                     const struct op_request *request, struct slice fields,
                     uint64_t start_ns)
 {
-    const struct op_request dry_run = dry_run_of(*request);
     struct op_reply reply = reply_begin(d, request->id, request->op);
 
-    read_state(d, s, &dry_run, &reply);
-    if (reply.error.status == HF_OK && reply.failed.count + reply.failed.skipped > 0) {
-        propose_request(d, s, request, fields, start_ns);
+    if (!machine_answer_step(raftlog_machine(d->log), request, &d->arena, &reply)) {
+        propose_step(d, s, *request, fields, start_ns);
         return;
     }
     if (reply.error.status == HF_OK) {
-        free(d->audit); /* The audit log has only the steps that select something. */
+        free(d->audit); /* The audit log has only the steps that change something. */
         d->audit = NULL;
+    } else {
+        reply_refuse(d, &reply, reply.error.status);
     }
     (void)session_send(d, s, &reply, start_ns);
 }

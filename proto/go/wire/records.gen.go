@@ -1593,6 +1593,9 @@ type PeekRequest struct {
 	Group string
 	// Tag: only the messages with this tag. A page can then be empty too.
 	Tag string
+	// Task: only the messages whose attribute task, or its part after a dot, matches this shell pattern. A page can
+	// then be empty too.
+	Task string
 }
 
 func (r *PeekRequest) encode(e *encoder) {
@@ -1631,6 +1634,10 @@ func (r *PeekRequest) encode(e *encoder) {
 		e.field(&m, 5)
 		e.text(r.Tag)
 	}
+	if r.Task != "" {
+		e.field(&m, 957)
+		e.text(r.Task)
+	}
 	e.endRecord(m)
 }
 
@@ -1655,6 +1662,8 @@ func (r *PeekRequest) decode(d *decoder) {
 			r.Group = d.text()
 		case 5:
 			r.Tag = d.text()
+		case 957:
+			r.Task = d.text()
 		default:
 			d.skip()
 		}
@@ -3193,6 +3202,11 @@ type RedriveStartRequest struct {
 	// Whole: with target: also move scheduled messages and, without a filter, recurring rules. Each message keeps
 	// its due time, order, counters and ttl.
 	Whole bool
+	// InSteps: with dry_run: the node may count without a task. The response then has the redrive 0, and a cursor
+	// until the counts are complete.
+	InSteps bool
+	// Cursor: with in_steps: from the previous response.
+	Cursor []byte
 }
 
 func (r *RedriveStartRequest) encode(e *encoder) {
@@ -3223,6 +3237,14 @@ func (r *RedriveStartRequest) encode(e *encoder) {
 		e.field(&m, 193)
 		e.bool(r.Whole)
 	}
+	if r.InSteps {
+		e.field(&m, 959)
+		e.bool(r.InSteps)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
 	e.endRecord(m)
 }
 
@@ -3243,6 +3265,10 @@ func (r *RedriveStartRequest) decode(d *decoder) {
 			r.DryRun = d.bool()
 		case 193:
 			r.Whole = d.bool()
+		case 959:
+			r.InSteps = d.bool()
+		case 30:
+			r.Cursor = d.bytes()
 		default:
 			d.skip()
 		}
@@ -5125,6 +5151,10 @@ type FailedListRequest struct {
 	Group string
 	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
 	Since time.Time
+	// Task: only the tasks whose name matches, as in PEEK.
+	Task string
+	// OnlyIds: return entries instead of messages; a node before level 11 ignores it.
+	OnlyIds bool
 }
 
 func (r *FailedListRequest) encode(e *encoder) {
@@ -5171,6 +5201,14 @@ func (r *FailedListRequest) encode(e *encoder) {
 		e.field(&m, 411)
 		e.time(r.Since)
 	}
+	if r.Task != "" {
+		e.field(&m, 957)
+		e.text(r.Task)
+	}
+	if r.OnlyIds {
+		e.field(&m, 958)
+		e.bool(r.OnlyIds)
+	}
 	e.endRecord(m)
 }
 
@@ -5199,6 +5237,10 @@ func (r *FailedListRequest) decode(d *decoder) {
 			r.Group = d.text()
 		case 411:
 			r.Since = d.time()
+		case 957:
+			r.Task = d.text()
+		case 958:
+			r.OnlyIds = d.bool()
 		default:
 			d.skip()
 		}
@@ -5614,6 +5656,10 @@ type RetryingListRequest struct {
 	IncludeReady bool
 	// Since: Unix ms: only those whose last failure is known, and was at or after this time.
 	Since time.Time
+	// Task: only the tasks whose name matches, as in PEEK.
+	Task string
+	// OnlyIds: return entries instead of messages; a node before level 11 ignores it.
+	OnlyIds bool
 }
 
 func (r *RetryingListRequest) encode(e *encoder) {
@@ -5664,6 +5710,14 @@ func (r *RetryingListRequest) encode(e *encoder) {
 		e.field(&m, 411)
 		e.time(r.Since)
 	}
+	if r.Task != "" {
+		e.field(&m, 957)
+		e.text(r.Task)
+	}
+	if r.OnlyIds {
+		e.field(&m, 958)
+		e.bool(r.OnlyIds)
+	}
 	e.endRecord(m)
 }
 
@@ -5694,6 +5748,10 @@ func (r *RetryingListRequest) decode(d *decoder) {
 			r.IncludeReady = d.bool()
 		case 411:
 			r.Since = d.time()
+		case 957:
+			r.Task = d.text()
+		case 958:
+			r.OnlyIds = d.bool()
 		default:
 			d.skip()
 		}
@@ -10461,6 +10519,8 @@ func (r *RedriveInfo) decode(d *decoder) {
 type RedriveListReply struct {
 	// Redrives: ordered by number.
 	Redrives []RedriveInfo
+	// Cursor: with in_steps: repeat the request with it.
+	Cursor []byte
 }
 
 func (r *RedriveListReply) encode(e *encoder) {
@@ -10468,6 +10528,10 @@ func (r *RedriveListReply) encode(e *encoder) {
 	if len(r.Redrives) > 0 {
 		e.field(&m, 149)
 		encodeList(e, r.Redrives)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
 	}
 	e.endRecord(m)
 }
@@ -10477,6 +10541,8 @@ func (r *RedriveListReply) decode(d *decoder) {
 		switch d.field() {
 		case 149:
 			r.Redrives = decodeList[RedriveInfo](d)
+		case 30:
+			r.Cursor = d.bytes()
 		default:
 			d.skip()
 		}
@@ -11973,6 +12039,8 @@ type FailedListReply struct {
 	Errors []ErrorCount
 	// Cursor: repeat the request with it; absent on the last page.
 	Cursor []byte
+	// Entries: with only_ids: the messages.
+	Entries []FailedEntry
 }
 
 func (r *FailedListReply) encode(e *encoder) {
@@ -11989,6 +12057,10 @@ func (r *FailedListReply) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if len(r.Entries) > 0 {
+		e.field(&m, 2)
+		encodeList(e, r.Entries)
+	}
 	e.endRecord(m)
 }
 
@@ -12001,6 +12073,8 @@ func (r *FailedListReply) decode(d *decoder) {
 			r.Errors = decodeList[ErrorCount](d)
 		case 30:
 			r.Cursor = d.bytes()
+		case 2:
+			r.Entries = decodeList[FailedEntry](d)
 		default:
 			d.skip()
 		}

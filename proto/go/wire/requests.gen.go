@@ -1047,7 +1047,7 @@ func (r *RedriveStartRequest) Op() Op {
 
 // Repeatable implements [Request].
 func (r *RedriveStartRequest) Repeatable() bool {
-	return false
+	return r.DryRun && r.InSteps
 }
 
 // ReadOnly implements [Request].

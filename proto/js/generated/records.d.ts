@@ -502,6 +502,11 @@ export interface PeekInput {
   group?: string;
   /** only the messages with this tag. A page can then be empty too */
   tag?: string;
+  /**
+   * only the messages whose attribute `task`, or its part after a dot, matches this shell pattern. A page can then
+   * be empty too
+   */
+  task?: string;
 }
 
 export interface StatsInput {
@@ -847,6 +852,13 @@ export interface RedriveStartInput {
    * time, order, counters and ttl
    */
   whole?: boolean;
+  /**
+   * with `dry_run`: the node may count without a task. The response then has the `redrive` 0, and a `cursor` until
+   * the counts are complete
+   */
+  inSteps?: boolean;
+  /** with `in_steps`: from the previous response */
+  cursor?: Uint8Array;
 }
 
 export interface RedriveControlInput {
@@ -1321,6 +1333,10 @@ export interface FailedListInput {
   group?: string;
   /** Unix ms: only those whose last failure is known, and was at or after this time */
   since?: Date;
+  /** only the tasks whose name matches, as in PEEK */
+  task?: string;
+  /** return `entries` instead of `messages`; a node before level 11 ignores it */
+  onlyIds?: boolean;
 }
 
 export interface FailedEntryInput {
@@ -1439,6 +1455,10 @@ export interface RetryingListInput {
   includeReady?: boolean;
   /** Unix ms: only those whose last failure is known, and was at or after this time */
   since?: Date;
+  /** only the tasks whose name matches, as in PEEK */
+  task?: string;
+  /** return `entries` instead of `messages`; a node before level 11 ignores it */
+  onlyIds?: boolean;
 }
 
 export interface RetryingChangeInput {
@@ -2579,6 +2599,8 @@ export interface RedriveInfo {
 export interface RedriveListReply {
   /** ordered by number */
   redrives: RedriveInfo[];
+  /** with `in_steps`: repeat the request with it */
+  cursor: Buffer;
 }
 
 export interface RecurSetReply {
@@ -2964,6 +2986,11 @@ export interface ErrorCount {
   firstFailedAt?: Date;
 }
 
+export interface FailedEntry {
+  /** id of the message */
+  id?: string;
+}
+
 export interface FailedListReply {
   /** parked ones first, and by id with `key`; `queue` tells where each is */
   messages: Message[];
@@ -2971,6 +2998,8 @@ export interface FailedListReply {
   errors: ErrorCount[];
   /** repeat the request with it; absent on the last page */
   cursor: Buffer;
+  /** with `only_ids`: the messages */
+  entries: FailedEntry[];
 }
 
 export interface FailedReply {

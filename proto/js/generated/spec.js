@@ -297,6 +297,7 @@ const peekRecord = {
   retry: { number: 92, type: "bool" },
   group: { number: 7, type: "text" },
   tag: { number: 5, type: "text" },
+  task: { number: 957, type: "text" },
 };
 
 /** @type {Table} */
@@ -556,6 +557,8 @@ const redriveStartRecord = {
   limit: { number: 31, type: "uint" },
   dryRun: { number: 147, type: "bool" },
   whole: { number: 193, type: "bool" },
+  inSteps: { number: 959, type: "bool" },
+  cursor: { number: 30, type: "bytes" },
 };
 
 /** @type {Table} */
@@ -880,11 +883,16 @@ const failedListRecord = {
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
   since: { number: 411, type: "time" },
+  task: { number: 957, type: "text" },
+  onlyIds: { number: 958, type: "bool" },
 };
 
 /** @type {Table} */
 const failedEntryRecord = {
   id: { number: 27, type: "hex" },
+  [BLANK]: () => ({
+    id: undefined,
+  }),
 };
 
 /** @type {Table} */
@@ -955,6 +963,8 @@ const retryingListRecord = {
   group: { number: 7, type: "text" },
   includeReady: { number: 126, type: "bool" },
   since: { number: 411, type: "time" },
+  task: { number: 957, type: "text" },
+  onlyIds: { number: 958, type: "bool" },
 };
 
 /** @type {Table} */
@@ -2150,8 +2160,10 @@ const redriveInfoRecord = {
 /** @type {Table} */
 const redriveListReplyRecord = {
   redrives: { number: 149, type: "maps", record: redriveInfoRecord },
+  cursor: { number: 30, type: "bytes" },
   [BLANK]: () => ({
     redrives: [],
+    cursor: Buffer.alloc(0),
   }),
 };
 
@@ -2568,10 +2580,12 @@ const failedListReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   errors: { number: 495, type: "maps", record: errorCountRecord },
   cursor: { number: 30, type: "bytes" },
+  entries: { number: 2, type: "maps", record: failedEntryRecord },
   [BLANK]: () => ({
     messages: [],
     errors: [],
     cursor: Buffer.alloc(0),
+    entries: [],
   }),
 };
 
@@ -3238,7 +3252,7 @@ const Op = {
     readOnly: false,
     request: redriveStartRecord,
     reply: redriveListReplyRecord,
-    mayRepeat: () => false,
+    mayRepeat: (/** @type {Fields} */ fields) => present(fields.dryRun) && present(fields.inSteps),
   },
   REDRIVE_CONTROL: {
     number: 57,

@@ -488,6 +488,7 @@ def peek(
     retry: bool | None = None,
     group: str | None = None,
     tag: str | None = None,
+    task: str | None = None,
 ) -> Plan[records.ReceiveReply]:
     """List messages without receiving them. Nothing is leased or counted. Scheduled messages are ordered by due time,
     and the others in delivery order. The state `acked` is rejected if acked messages are not kept. A page holds at most
@@ -510,6 +511,8 @@ def peek(
         fields[7] = group
     if tag is not None:
         fields[5] = tag
+    if task is not None:
+        fields[957] = task
     return records.ReceiveReply.decode((yield Request(Op.PEEK, fields)).fields)
 
 
@@ -1110,6 +1113,8 @@ def redrive_start(
     limit: int | None = None,
     dry_run: bool | None = None,
     whole: bool | None = None,
+    in_steps: bool | None = None,
+    cursor: bytes | None = None,
 ) -> Plan[records.RedriveListReply]:
     """Start moving messages out of a dead-letter queue. They move in order, each to the queue that it came from, or all
     to `target`. The task survives a change of leader and moves no message twice. It takes the ready messages that were
@@ -1129,6 +1134,10 @@ def redrive_start(
         fields[147] = dry_run
     if whole is not None:
         fields[193] = whole
+    if in_steps is not None:
+        fields[959] = in_steps
+    if cursor is not None:
+        fields[30] = cursor
     return records.RedriveListReply.decode((yield Request(Op.REDRIVE_START, fields)).fields)
 
 
@@ -1977,6 +1986,8 @@ def failed_list(
     key: str | None = None,
     group: str | None = None,
     since: datetime | None = None,
+    task: str | None = None,
+    only_ids: bool | None = None,
 ) -> Plan[records.FailedListReply]:
     """List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in its
     dead-letter queue that came from it. Errors are grouped by the line that names the exception, without the numbers,
@@ -2004,6 +2015,10 @@ def failed_list(
         fields[7] = group
     if since is not None:
         fields[411] = unix_ms(since)
+    if task is not None:
+        fields[957] = task
+    if only_ids is not None:
+        fields[958] = only_ids
     return records.FailedListReply.decode((yield Request(Op.FAILED_LIST, fields)).fields)
 
 
@@ -2184,6 +2199,8 @@ def retrying_list(
     group: str | None = None,
     include_ready: bool | None = None,
     since: datetime | None = None,
+    task: str | None = None,
+    only_ids: bool | None = None,
 ) -> Plan[records.FailedListReply]:
     """List the messages that wait for a retry, or count them by error. Errors are grouped, and pages are limited, as
     for FAILED_LIST."""
@@ -2211,6 +2228,10 @@ def retrying_list(
         fields[126] = include_ready
     if since is not None:
         fields[411] = unix_ms(since)
+    if task is not None:
+        fields[957] = task
+    if only_ids is not None:
+        fields[958] = only_ids
     return records.FailedListReply.decode((yield Request(Op.RETRYING_LIST, fields)).fields)
 
 

@@ -555,6 +555,9 @@ class Field:
     LAG: Final = 954
     MAY_REST: Final = 955
     RECALLED: Final = 956
+    TASK: Final = 957
+    ONLY_IDS: Final = 958
+    IN_STEPS: Final = 959
     TOKEN_EXPIRES_AT: Final = 985
 
 
@@ -627,6 +630,8 @@ def may_repeat(op: int, fields: Fields) -> bool:
         return not fields.get(Field.ID)
     if op == Op.TRANSFER:
         return bool(fields.get(Field.NODE))
+    if op == Op.REDRIVE_START:
+        return bool(fields.get(Field.DRY_RUN)) and bool(fields.get(Field.IN_STEPS))
     if op == Op.QUEUE_PURGE_GROUP:
         return bool(fields.get(Field.CURSOR))
     if op == Op.PUSH_SET:

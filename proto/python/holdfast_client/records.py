@@ -2299,11 +2299,14 @@ class RedriveInfo:
 class RedriveListReply:
     redrives: list[RedriveInfo]
     """ordered by number"""
+    cursor: bytes
+    """with `in_steps`: repeat the request with it"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
         return cls(
             redrives=[RedriveInfo.decode(item) for item in fields.get(149, [])],
+            cursor=fields.get(30, b""),
         )
 
 
@@ -2929,6 +2932,8 @@ class FailedListReply:
     """with `by_error`: the errors that this request found, the most frequent first"""
     cursor: bytes
     """repeat the request with it; absent on the last page"""
+    entries: list[FailedEntry]
+    """with `only_ids`: the messages"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2936,6 +2941,7 @@ class FailedListReply:
             messages=[Message.decode(item) for item in fields.get(89, [])],
             errors=[ErrorCount.decode(item) for item in fields.get(495, [])],
             cursor=fields.get(30, b""),
+            entries=[FailedEntry.decode(item) for item in fields.get(2, [])],
         )
 
 

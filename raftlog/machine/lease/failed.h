@@ -102,6 +102,11 @@ bool failed_walk_has_ended(const struct failed_walk *w);
 bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
                         struct slice *out);
 
+/* Whether this step of a FAILED_RETRY, FAILED_DELETE or RETRYING_CHANGE would select nothing. If so,
+ * `reply` gets its cursor. It only reads. */
+bool failed_step_is_idle(struct machine *m, const struct op_request *request,
+                         struct arena *arena, struct op_failed_reply *reply);
+
 /* The index ranges that a walk will read, so that they can be preloaded. */
 struct failed_ranges {
     struct place_ranges places;

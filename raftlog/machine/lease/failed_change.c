@@ -248,24 +248,52 @@ static enum failed_set set_of(const struct machine *m,
                : failed_retrying_set(m, op->include_ready);
 }
 
+static struct selection selection_of(const struct machine *m,
+                                     const struct op_request *request)
+{
+    switch (request->op) {
+    case OP_FAILED_RETRY:
+        return *SELECTION_OF(FAILED_DEAD, &request->failed_retry);
+    case OP_FAILED_DELETE:
+        return *SELECTION_OF(FAILED_DEAD, &request->failed_delete);
+    default:
+        return *SELECTION_OF(set_of(m, &request->retrying_change),
+                             &request->retrying_change);
+    }
+}
+
+static change_fn *change_of(const struct op_request *request)
+{
+    if (request->op != OP_RETRYING_CHANGE) {
+        return request->op == OP_FAILED_RETRY ? retry : discard;
+    }
+    const enum retrying_action kind = request->retrying_change.kind;
+
+    return kind == RETRYING_RETRY  ? retry_now
+           : kind == RETRYING_PARK ? park
+                                   : cancel_retry;
+}
+
 void machine_change_failed(struct machine *m, const struct op_request *request,
                            struct arena *arena, struct op_reply *reply)
 {
-    const struct op_retrying_change *op = &request->retrying_change;
+    const struct selection s = selection_of(m, request);
 
-    if (request->op == OP_FAILED_RETRY) {
-        change_all(m, SELECTION_OF(FAILED_DEAD, &request->failed_retry), retry, arena,
-                   reply);
-    } else if (request->op == OP_FAILED_DELETE) {
-        change_all(m, SELECTION_OF(FAILED_DEAD, &request->failed_delete), discard,
-                   arena, reply);
-    } else {
-        change_fn *change = op->kind == RETRYING_RETRY  ? retry_now
-                            : op->kind == RETRYING_PARK ? park
-                                                        : cancel_retry;
+    change_all(m, &s, change_of(request), arena, reply);
+}
 
-        change_all(m, SELECTION_OF(set_of(m, op), op), change, arena, reply);
+bool failed_step_is_idle(struct machine *m, const struct op_request *request,
+                         struct arena *arena, struct op_failed_reply *reply)
+{
+    const struct selection s = selection_of(m, request);
+    struct failed_walk w;
+    struct failed f;
+
+    if (s.count > 0 || open_walk(m, &s, &w, arena, &(struct op_error){0}) != HF_OK) {
+        return false;
     }
+    w.budget = STEP(FAILED_CHANGES);
+    return !failed_walk_next(&w, &f) && failed_walk_cursor(&w, arena, &reply->cursor);
 }
 
 int check_failed_retry(struct machine *m, const struct op_failed_retry *op,

@@ -5,6 +5,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/read.h"
+#include "raftlog/machine/task_name.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
@@ -18,6 +19,43 @@ _Static_assert(BUCKETS >= 2 * LIMIT_LIST, "the table needs free buckets");
 /* Reading the record of a message costs as much as visiting this many slots. */
 #define RECORD_COST 4U
 
+/* As failed_walk_next, but only for the tasks of the filter. If memory is short, it sets *status. */
+static bool next_listed(struct failed_walk *w, struct failed *f, int *status)
+{
+    for (; failed_walk_next(w, f); failed_walk_pass(w)) {
+        const struct task_name_match task =
+            task_name_match(w->m, f->id, w->filter.task);
+
+        w->budget -= MIN(task.extra_visits, w->budget);
+        *status = task.status;
+        if (task.is_selected || task.status != HF_OK) {
+            return task.is_selected;
+        }
+    }
+    return false;
+}
+
+static int list_ids(struct failed_walk *w, uint32_t limit, struct arena *arena,
+                    struct op_failed_list_reply *out)
+{
+    struct message message;
+    struct failed f;
+    int status = HF_OK;
+
+    out->entries = arena_get(arena, limit * sizeof *out->entries);
+    if (out->entries == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    for (; next_listed(w, &f, &status) && out->entry_count < limit;
+         failed_walk_pass(w)) {
+        if (message_peek(w->m->store, f.id, &message)) {
+            out->entries[out->entry_count++] = (struct op_failed_entry){
+                true, machine_message_id(w->m, message.sent_ms, f.id)};
+        }
+    }
+    return status;
+}
+
 static int list_messages(struct failed_walk *w, uint32_t limit, struct arena *arena,
                          struct op_failed_list_reply *out, struct op_error *error)
 {
@@ -25,11 +63,12 @@ static int list_messages(struct failed_walk *w, uint32_t limit, struct arena *ar
         .messages = arena_get(arena, limit * sizeof *page.messages)};
     uint64_t bytes = 0;
     struct failed f;
+    int status = HF_OK;
 
     if (page.messages == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    while (failed_walk_next(w, &f) && !read_page_is_full(&page, limit, bytes)) {
+    while (next_listed(w, &f, &status) && !read_page_is_full(&page, limit, bytes)) {
         int rc = read_message(w->m, f.holder, f.id, &f.slot, f.place, arena,
                               &page.messages[page.count]);
 
@@ -44,7 +83,7 @@ static int list_messages(struct failed_walk *w, uint32_t limit, struct arena *ar
     }
     out->messages = page.messages;
     out->count = page.count;
-    return HF_OK;
+    return status;
 }
 
 static struct slice summary_of(const struct machine *m, const struct failed *f,
@@ -114,12 +153,13 @@ static int count_errors(struct failed_walk *w, const struct op_failed_list *op,
     uint8_t room[ERROR_NAME_BYTES];
     uint64_t bytes = 0;
     struct failed f;
+    int status = HF_OK;
 
     out->errors = arena_get(arena, op->limit * sizeof *out->errors);
     if (out->errors == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    for (; failed_walk_next(w, &f); failed_walk_pass(w)) {
+    for (; next_listed(w, &f, &status); failed_walk_pass(w)) {
         uint64_t id = error_text_hash(failed_error_name(w->m, &f, true, room));
         uint32_t at = (uint32_t)(machine_mix(0, id) % BUCKETS);
 
@@ -148,7 +188,7 @@ static int count_errors(struct failed_walk *w, const struct op_failed_list *op,
         }
     }
     qsort(out->errors, out->error_count, sizeof *out->errors, by_count);
-    return HF_OK;
+    return status;
 }
 
 uint32_t failed_list_visits(struct failed_filter filter)
@@ -175,13 +215,14 @@ static void list(struct machine *m, const struct op_failed_list *op,
                             LIMIT_LIST);
         return;
     }
-    if (failed_walk_open(&w, m, q, set, FAILED_FILTER_OF(op), op->cursor, arena,
+    if (failed_walk_open(&w, m, q, set, FAILED_LIST_FILTER_OF(op), op->cursor, arena,
                          &reply->error) != HF_OK) {
         return;
     }
     w.budget = failed_list_visits(w.filter);
-    rc = op->by_error ? count_errors(&w, op, arena, out)
-                      : list_messages(&w, op->limit, arena, out, &reply->error);
+    rc = op->by_error   ? count_errors(&w, op, arena, out)
+         : op->only_ids ? list_ids(&w, op->limit, arena, out)
+                        : list_messages(&w, op->limit, arena, out, &reply->error);
     (void)STEP_HIT(FAILED_LISTED, w.budget == 0);
     if (rc == HF_OK && !failed_walk_cursor(&w, arena, &out->cursor)) {
         rc = HF_E_MEMORY_LOW;
@@ -208,7 +249,9 @@ void machine_retrying_list(struct machine *m, const struct op_retrying_list *op,
                                         .tag = op->tag,
                                         .key = op->key,
                                         .group = op->group,
-                                        .since = op->since};
+                                        .since = op->since,
+                                        .task = op->task,
+                                        .only_ids = op->only_ids};
 
     list(m, &same, failed_retrying_set(m, op->include_ready), arena, reply);
 }

@@ -47,6 +47,7 @@ struct redrive {
     bool whole;
     bool waits;    /* The source is a consumer group that must first copy its lag. */
     bool is_short; /* That group could not copy all of it. */
+    bool is_read;  /* It is no task, but a step of a dry run outside the log. */
     uint32_t source;
     uint32_t target;
     uint32_t rate;
@@ -365,12 +366,42 @@ static void answer(struct machine *m, const struct redrive *r, struct op_reply *
     m->chain = machine_mix(m->chain, r->number ^ ((uint64_t)r->state << 56));
 }
 
+/* The request must have passed its check. */
+static void begin(struct machine *m, const struct op_redrive_start *op, struct redrive *r)
+{
+    *r = (struct redrive){.state = REDRIVE_RUNNING,
+                          .dry_run = op->dry_run,
+                          .whole = op->whole,
+                          .source = queue_find(&m->queues, op->queue)->number,
+                          .source_len = (uint8_t)op->queue.len,
+                          .rate = op->rate,
+                          .limit = op->limit,
+                          .before = m->next_id,
+                          .started_ms = m->now_ms,
+                          .due_ms = m->now_ms,
+                          .paced_ms = m->now_ms,
+                          .credit = MESSAGE /* the first one at once */};
+    memcpy(r->source_name, op->queue.data, op->queue.len);
+    if (op->target.data != NULL) {
+        r->has_target = true;
+        r->target = queue_find(&m->queues, op->target)->number;
+        r->target_len = (uint8_t)op->target.len;
+        memcpy(r->target_name, op->target.data, op->target.len);
+    }
+    if (!filter_is_open(op->filter)) {
+        r->filter_len = (uint16_t)op->filter.len;
+        memcpy(r->filter, op->filter.data, op->filter.len);
+    }
+    if (r->whole) { /* a rule has no tag of its own: with a filter it stays */
+        r->stage = r->filter_len != 0 ? STAGE_SCHEDULED : STAGE_RULES;
+    }
+}
+
 void apply_redrive_start(struct machine *m, const struct apply *a)
 {
     const struct op_redrive_start *op = &a->request->redrive_start;
     struct queue *source = queue_find(&m->queues, op->queue);
-    const struct queue *target;
-    struct redrive r = {.state = REDRIVE_RUNNING};
+    struct redrive r;
     uint64_t ended;
     uint8_t key[8];
 
@@ -380,37 +411,15 @@ void apply_redrive_start(struct machine *m, const struct apply *a)
     if (STEP_REACHED(MOST_REDRIVES, count_redrives(m, &ended))) {
         (void)store_delete(m->store, TREE_REDRIVE, redrive_key(key, ended));
     }
-    r.number = take_number(m);
-    r.dry_run = op->dry_run;
-    r.waits = backfill_lag(m, source) > 0;
-    if (r.waits) {
+    const uint64_t number = take_number(m);
+    const bool waits = backfill_lag(m, source) > 0;
+
+    if (waits) {
         backfill_catch_up(m, source);
     }
-    r.source = source->number;
-    r.source_len = (uint8_t)op->queue.len;
-    memcpy(r.source_name, op->queue.data, op->queue.len);
-    if (op->target.data != NULL) {
-        target = queue_find(&m->queues, op->target);
-        r.has_target = true;
-        r.target = target->number;
-        r.target_len = (uint8_t)op->target.len;
-        memcpy(r.target_name, op->target.data, op->target.len);
-    }
-    if (!filter_is_open(op->filter)) {
-        r.filter_len = (uint16_t)op->filter.len;
-        memcpy(r.filter, op->filter.data, op->filter.len);
-    }
-    r.whole = op->whole;
-    if (r.whole) { /* a rule has no tag of its own: with a filter it stays */
-        r.stage = r.filter_len != 0 ? STAGE_SCHEDULED : STAGE_RULES;
-    }
-    r.rate = op->rate;
-    r.limit = op->limit;
-    r.before = m->next_id;
-    r.started_ms = m->now_ms;
-    r.due_ms = m->now_ms;
-    r.paced_ms = m->now_ms;
-    r.credit = MESSAGE; /* the first one at once */
+    begin(m, op, &r);
+    r.number = number;
+    r.waits = waits;
     redrive_store(m, &r);
     answer(m, &r, a->reply);
 }
@@ -770,11 +779,18 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
     if (next.left_over) {
         return true;
     }
-    if (place_is_purged(q, next.id, &slot)) {
+    const bool is_purged = place_is_purged(q, next.id, &slot);
+    const bool has_expired =
+        !is_purged && next.stage != STAGE_SCHEDULED && place_is_expired(m, q, &slot);
+
+    if (r->is_read && (is_purged || has_expired)) {
+        return true;
+    }
+    if (is_purged) {
         store_drop(m->store,
                    next.stage == STAGE_SCHEDULED ? TREE_DUE : TREE_READY);
         *cost += place_sweep(m, q, next.id, &slot) / 16;
-    } else if (next.stage != STAGE_SCHEDULED && place_is_expired(m, q, &slot)) {
+    } else if (has_expired) {
         place_drop(m, q, MESSAGE_READY);
         *cost += place_expire(m, q, next.id, &slot) / 16;
     } else if ((slot.arrival != 0 ? slot.arrival : next.id) < r->before &&
@@ -875,13 +891,122 @@ uint32_t redrive_fire(struct machine *m, uint32_t budget)
     return spent < budget ? spent : budget;
 }
 
+/* ---- a dry run without a task ---- */
+
+/* The cursor: u8 stage, u64 before, u64 matched, u64 failed, u64 priority, i64 position, u64 id,
+ * and then the key of the last rule. */
+#define CURSOR_HEAD 49u
+
+static bool resume_count(struct redrive *r, struct slice cursor)
+{
+    const uint8_t *at = cursor.data;
+
+    if (cursor.len < CURSOR_HEAD || cursor.len > CURSOR_HEAD + LIMIT_KEY ||
+        at[0] > (r->whole ? STAGE_SCHEDULED : STAGE_GROUPED) || bytes_get_i64(at + 33) < 0) {
+        return false;
+    }
+    r->stage = (enum stage)at[0];
+    r->before = bytes_get_u64(at + 1);
+    r->matched = bytes_get_u64(at + 9);
+    r->failed = bytes_get_u64(at + 17);
+    r->line = bytes_get_u64(at + 25);
+    r->position_ms = bytes_get_i64(at + 33);
+    r->id = bytes_get_u64(at + 41);
+    r->rule_len = (uint8_t)(cursor.len - CURSOR_HEAD);
+    memcpy(r->rule, at + CURSOR_HEAD, r->rule_len);
+    return true;
+}
+
+/* Absent if the arena is full. */
+static struct slice count_cursor(const struct redrive *r, struct arena *arena)
+{
+    uint8_t *at = arena_get(arena, CURSOR_HEAD + r->rule_len);
+
+    if (at == NULL) {
+        return (struct slice){0};
+    }
+    at[0] = (uint8_t)r->stage;
+    bytes_put_u64(at + 1, r->before);
+    bytes_put_u64(at + 9, r->matched);
+    bytes_put_u64(at + 17, r->failed);
+    bytes_put_u64(at + 25, r->line);
+    bytes_put_i64(at + 33, r->position_ms);
+    bytes_put_u64(at + 41, r->id);
+    memcpy(at + CURSOR_HEAD, r->rule, r->rule_len);
+    return slice_of(at, CURSOR_HEAD + r->rule_len);
+}
+
+/* False: the cursor is not from such a count. */
+static bool open_count(struct machine *m, const struct op_redrive_start *op, struct redrive *r)
+{
+    begin(m, op, r);
+    r->is_read = true;
+    return op->cursor.len == 0 || resume_count(r, op->cursor);
+}
+
+bool redrive_count(struct machine *m, const struct op_redrive_start *op, struct arena *arena,
+                   struct op_reply *reply)
+{
+    struct op_redrive_list_reply *list = &reply->redrive_list;
+    struct queue *q = queue_find(&m->queues, op->queue);
+    struct redrive r;
+    uint32_t spent = 0;
+    uint32_t cost;
+    bool end = false;
+
+    if (op->cursor.len == 0 && backfill_lag(m, q) > 0) {
+        return false;
+    }
+    if (!open_count(m, op, &r)) {
+        (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
+                     "this cursor is not from such a dry run: start again without it");
+        return true;
+    }
+    while (spent < STEP(FIRE_RECORDS) && step(m, &r, q, &cost, &end)) {
+        spent += cost;
+    }
+    if (end) {
+        finish(m, &r, REDRIVE_DONE);
+    } else {
+        list->cursor = count_cursor(&r, arena);
+    }
+    list->redrives = arena_get(arena, sizeof *list->redrives);
+    list->count = 1;
+    if (list->redrives == NULL || !describe(&r, arena, list->redrives) ||
+        (!end && list->cursor.data == NULL)) {
+        reply->error.status = HF_E_MEMORY_LOW;
+    }
+    return true;
+}
+
 /* ---- looking ---- */
+
+static void plan_step(struct redrive *r, const struct queue *q, struct redrive_step *step)
+{
+    uint8_t key[READY_KEY_BYTES];
+
+    *step = (struct redrive_step){r->number, r->target, LIMIT_FIRE, r->filter_len != 0, {0}};
+    if (is_paced(r) && !step->filtered) {
+        step->messages = 1 + r->rate / (MESSAGE / CREDIT_MS);
+    }
+    if (r->stage == STAGE_RULES || r->stage == STAGE_SCHEDULED) {
+        place_ranges_add(&step->ranges, q, TREE_DUE,
+                         due_key(key, q->number, LANE_SCHEDULED, r->position_ms, r->id));
+        begin_stage(r, STAGE_READY);
+    }
+    if (r->stage == STAGE_READY) {
+        place_ranges_add(&step->ranges, q, TREE_READY,
+                         ready_key(key, q->number, (uint32_t)r->line, r->position_ms, r->id));
+        begin_stage(r, STAGE_GROUPED);
+    }
+    place_ranges_add(&step->ranges, q, TREE_DUE,
+                     due_key(key, q->number, LANE_CHORE, r->position_ms, r->id));
+}
 
 bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *step)
 {
     struct redrive r = {.number = step->number};
     const struct queue *q = NULL;
-    uint8_t key[READY_KEY_BYTES];
 
     while (q == NULL || queue_is_frozen(q) || r.state != REDRIVE_RUNNING || r.due_ms > now_ms) {
         if (m->redrive_due_ms > now_ms || !redrive_next(m, r.number, &r)) {
@@ -889,22 +1014,22 @@ bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *s
         }
         q = numbering_find(m, r.source, r.started_ms);
     }
-    *step = (struct redrive_step){r.number, r.target, LIMIT_FIRE, r.filter_len != 0, {0}};
-    if (is_paced(&r) && !step->filtered) {
-        step->messages = 1 + r.rate / (MESSAGE / CREDIT_MS);
+    plan_step(&r, q, step);
+    return true;
+}
+
+bool redrive_count_step(struct machine *m, const struct op_redrive_start *op,
+                        struct redrive_step *step)
+{
+    const struct queue *q = queue_find(&m->queues, op->queue);
+    struct redrive r;
+
+    if (!op->in_steps || q == NULL ||
+        (op->target.data != NULL && queue_find(&m->queues, op->target) == NULL) ||
+        !open_count(m, op, &r)) {
+        return false;
     }
-    if (r.stage == STAGE_RULES || r.stage == STAGE_SCHEDULED) {
-        place_ranges_add(&step->ranges, q, TREE_DUE,
-                         due_key(key, q->number, LANE_SCHEDULED, r.position_ms, r.id));
-        begin_stage(&r, STAGE_READY);
-    }
-    if (r.stage == STAGE_READY) {
-        place_ranges_add(&step->ranges, q, TREE_READY,
-                         ready_key(key, q->number, (uint32_t)r.line, r.position_ms, r.id));
-        begin_stage(&r, STAGE_GROUPED);
-    }
-    place_ranges_add(&step->ranges, q, TREE_DUE,
-                     due_key(key, q->number, LANE_CHORE, r.position_ms, r.id));
+    plan_step(&r, q, step);
     return true;
 }
 

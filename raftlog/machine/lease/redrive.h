@@ -52,6 +52,11 @@ void redrive_load(struct machine *m);
  * all. Returns what was spent. */
 uint32_t redrive_fire(struct machine *m, uint32_t budget);
 
+/* Answer a step of a dry run with `in_steps` as a read. The request must have passed its check.
+ * False: it needs a task, because the source is a consumer group that must first copy its lag. */
+bool redrive_count(struct machine *m, const struct op_redrive_start *op, struct arena *arena,
+                   struct op_reply *reply);
+
 /* What a task will look at in its next step. */
 struct redrive_step {
     uint64_t number;
@@ -63,6 +68,9 @@ struct redrive_step {
 
 /* Of the first task after step->number that is due. False: there is none. */
 bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *step);
+/* The same for redrive_count. False: this request is not one for it. */
+bool redrive_count_step(struct machine *m, const struct op_redrive_start *op,
+                        struct redrive_step *step);
 
 /* I16, by a scan. HF_E_CORRUPT with what is wrong in `why`. */
 int redrive_verify(struct machine *m, char *why, size_t size);

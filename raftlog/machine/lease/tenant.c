@@ -1,32 +1,9 @@
 /* tenant.c: see tenant.h. */
 #include "raftlog/machine/lease/tenant.h"
 
-#include "proto/pack.h"
 #include "raftlog/machine/lease/group.h"
 
 #define TENANT_ATTRIBUTE "AWS.GroupId"
-
-/* Absent if the attributes name no tenant. */
-static struct slice find_id(struct slice attributes)
-{
-    struct pack_reader r;
-    struct pack_scalar value;
-    struct slice name;
-    uint32_t count = 0;
-
-    pack_reader_init(&r, attributes);
-    if (attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
-        return (struct slice){0};
-    }
-    while (count-- > 0 && pack_read_bytes(&r, &name) == HF_OK &&
-           pack_read_scalar(&r, &value) == HF_OK) {
-        if (value.type == PACK_TEXT &&
-            slice_equal(name, slice_text(TENANT_ATTRIBUTE))) {
-            return value.bytes;
-        }
-    }
-    return (struct slice){0};
-}
 
 /* Absent if the message has no valid id, or cannot have a tenant. */
 static struct slice id_of_entry(const struct queue *q, const struct op_send_entry *e)
@@ -36,7 +13,7 @@ static struct slice id_of_entry(const struct queue *q, const struct op_send_entr
     if (queue_is_holding(q) || e->group.data != NULL || e->dedup_id.data != NULL) {
         return (struct slice){0};
     }
-    id = find_id(e->attributes);
+    id = message_text_attribute(e->attributes, TENANT_ATTRIBUTE);
     return id.len > 0 && id.len <= LIMIT_GROUP ? id : (struct slice){0};
 }
 

@@ -194,6 +194,7 @@ static const size_t names[UINT8_MAX + 1] = {
     [OP_TOPIC_MODIFY] = offsetof(struct op_request, topic_modify.topic),
     [OP_QUEUE_PURGE] = offsetof(struct op_request, queue_purge.queue),
     [OP_QUEUE_PURGE_GROUP] = offsetof(struct op_request, queue_purge_group.queue),
+    [OP_REDRIVE_START] = offsetof(struct op_request, redrive_start.queue),
     [OP_REPLAY] = offsetof(struct op_request, replay.queue),
     [OP_KICK] = offsetof(struct op_request, kick.queue),
     [OP_FAILED_RETRY] = offsetof(struct op_request, failed_retry.queue),

@@ -255,6 +255,25 @@ static void walk_ranges(struct walk *w, const struct place_ranges *ranges)
     }
 }
 
+static void walk_redrive(struct reads *r, const struct redrive_step *step,
+                         uint32_t messages)
+{
+    struct walk w = walk_of(r, NULL, WALK_MOVE, messages, FIRE_WINDOW);
+
+    w.target = step->target;
+    w.filtered = step->filtered;
+    walk_ranges(&w, &step->ranges);
+}
+
+static void walk_redrive_count(struct reads *r, const struct op_redrive_start *op)
+{
+    struct redrive_step step;
+
+    if (redrive_count_step(r->m, op, &step)) {
+        walk_redrive(r, &step, step.messages);
+    }
+}
+
 bool reads_of_redrives(struct reads *r, uint32_t limit)
 {
     struct redrive_step step = {0};
@@ -264,12 +283,7 @@ bool reads_of_redrives(struct reads *r, uint32_t limit)
         due++;
     }
     for (step.number = 0; due > 0 && redrive_next_step(r->m, r->now_ms, &step);) {
-        struct walk w = walk_of(r, NULL, WALK_MOVE, MIN(step.messages, 1 + limit / due),
-                                FIRE_WINDOW);
-
-        w.target = step.target;
-        w.filtered = step.filtered;
-        walk_ranges(&w, &step.ranges);
+        walk_redrive(r, &step, MIN(step.messages, 1 + limit / due));
     }
     return due > 0;
 }
@@ -567,6 +581,9 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         w.kind = WALK_REMOVE;
         purge_group_ranges(r->m, q, &op->queue_purge_group, &ranges);
         break;
+    case OP_REDRIVE_START:
+        walk_redrive_count(r, &op->redrive_start);
+        break;
     case OP_REPLAY:
         w.filtered = op->replay.due_from.set;
         acked_replay_ranges(q, &op->replay, &ranges);
@@ -588,17 +605,18 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
                     FAILED_FILTER_OF(&op->failed_delete), op->failed_delete.cursor);
         break;
     case OP_FAILED_LIST:
-        w = failed_page_of(r, q, FAILED_FILTER_OF(&op->failed_list),
+        w = failed_page_of(r, q, FAILED_LIST_FILTER_OF(&op->failed_list),
                            op->failed_list.by_error, op->failed_list.limit);
-        walk_selection(&w, q, FAILED_DEAD, FAILED_FILTER_OF(&op->failed_list),
+        walk_selection(&w, q, FAILED_DEAD, FAILED_LIST_FILTER_OF(&op->failed_list),
                        op->failed_list.cursor);
         break;
     case OP_PEEK:
         /* One more is read, because the cursor names the last message of the previous page. */
-        w = page_of(
-            r, q,
-            op->peek.limit + 1 +
-                (op->peek.group.len + op->peek.tag.len > 0 ? STEP(PEEK_SKIPPED) : 0));
+        w = page_of(r, q,
+                    op->peek.limit + 1 +
+                        (op->peek.group.len + op->peek.tag.len + op->peek.task.len > 0
+                             ? STEP(PEEK_SKIPPED)
+                             : 0));
         read_peek_ranges(q, &op->peek, &ranges);
         break;
     case OP_GET:
@@ -615,11 +633,11 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         walk_reclaim(&w, &op->reclaim);
         break;
     case OP_RETRYING_LIST:
-        w = failed_page_of(r, q, FAILED_FILTER_OF(&op->retrying_list),
+        w = failed_page_of(r, q, FAILED_LIST_FILTER_OF(&op->retrying_list),
                            op->retrying_list.by_error, op->retrying_list.limit);
-        walk_selection(&w, q,
-                       failed_retrying_set(r->m, op->retrying_list.include_ready),
-                       FAILED_FILTER_OF(&op->retrying_list), op->retrying_list.cursor);
+        walk_selection(
+            &w, q, failed_retrying_set(r->m, op->retrying_list.include_ready),
+            FAILED_LIST_FILTER_OF(&op->retrying_list), op->retrying_list.cursor);
         break;
     case OP_RETRYING_CHANGE:
         walk_retrying_change(&w, q, &op->retrying_change);

@@ -939,6 +939,13 @@ bool machine_grant_dependents_step(struct machine *m, const struct op_grant_depe
     return ++search->phase == 3;
 }
 
+bool machine_answer_step(struct machine *m, const struct op_request *request,
+                         struct arena *arena, struct op_reply *reply)
+{
+    (void)m, (void)request, (void)arena, (void)reply;
+    return false;
+}
+
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
                   struct arena *arena, struct op_reply *reply)
 {

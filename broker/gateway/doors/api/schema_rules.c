@@ -110,7 +110,8 @@ static const struct {
     {"op_pause", "mode=none until"},
     {"op_replay", ONE_OF("id", "from") ", id to, id due_from"},
     {"op_reclaim", ONE_OF("id", "consumer") ", id cursor"},
-    {"op_redrive_start", "whole=true !target"},
+    {"op_redrive_start",
+     "whole=true !target, in_steps=true !dry_run=true, cursor !in_steps=true"},
     {"op_recur_set", ONE_OF("every", "cron") ", zone !cron, zone_data !zone, "
                                              "template.delay, template.dedup_id, "
                                              "template.bundle"},

@@ -6,7 +6,7 @@ import { narrowingText } from "./narrowing.js";
 import { PAGE_ROWS, soft, table } from "./parts.js";
 import { varied } from "./route.js";
 
-const COUNT_STEPS = 8; // a step visits 16,384 messages, or a quarter of that if the list is narrowed
+const COUNT_STEPS = 256; // some four million messages. A step of a narrowed list visits only a quarter as many.
 const FIRST_ROWS = 10;
 const NO_ERROR = "(no error message)";
 let counted = {}; // {key, groups, partial, narrowing} of the queue that was shown last
@@ -15,7 +15,7 @@ let counted = {}; // {key, groups, partial, narrowing} of the queue that was sho
 export async function groupsOf(operation, queue, figures, narrowing) {
   const key = JSON.stringify([operation, queue, figures, narrowing]);
   if (counted.key !== key) {
-    const groups = new Map();
+    const [url, groups] = [location.href, new Map()];
     let step = {};
     for (let steps = 0; steps === 0 || (step.cursor && steps < COUNT_STEPS * (narrowing ? 4 : 1)); steps++) {
       step = await call(operation, { queue, ...narrowing, by_error: true, limit: 1000, cursor: step.cursor });
@@ -24,6 +24,9 @@ export async function groupsOf(operation, queue, figures, narrowing) {
         const failed_at = Math.max(old.failed_at, group.failed_at);
         const first_failed_at = Math.min(old.first_failed_at, group.first_failed_at);
         groups.set(group.error_id, { ...group, count: old.count + group.count, failed_at, first_failed_at });
+      }
+      if (step.cursor && location.href !== url) {
+        return { groups: [], partial: true, narrowing }; // The page has been left.
       }
     }
     const sorted = [...groups.values()].sort((a, b) => b.count - a.count);

@@ -72,7 +72,7 @@ function selection() {
 async function askAboutTasks(queue, view, action) {
   const fields = { queue, error_id: view.error, ...narrowingOf(view) };
   const [entries, names] = [[], new Set()];
-  for await (const { messages } of matching("failed-list", fields, view.task)) {
+  for await (const { messages } of matching("failed-list", fields, view.task, 1000)) {
     for (const message of messages) {
       entries.push({ id: message.id });
       names.add(taskOf(message));

@@ -29,8 +29,8 @@ async function entriesOf(list, queue, { all: _all, ...which }) {
   const ids = new Set(); // A retry that has just become due is listed twice.
   let cursor;
   do {
-    const page = await call(list, { queue, ...which, cursor, limit: 1000 });
-    for (const { id } of page.messages ?? []) {
+    const page = await call(list, { queue, ...which, cursor, limit: 1000, only_ids: true });
+    for (const { id } of page.entries ?? page.messages ?? []) {
       ids.add(id);
     }
     cursor = page.cursor;

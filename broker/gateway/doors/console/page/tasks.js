@@ -2,7 +2,6 @@
 import { call } from "./call.js";
 import { filter, PAGE_ROWS } from "./parts.js";
 
-const SEARCH_ROWS = 250;
 const SEARCH_STEPS = 64;
 
 export const taskOf = ({ attributes }) => (typeof attributes?.task === "string" ? attributes.task : undefined);
@@ -35,14 +34,19 @@ export function callOf(message) {
 
 export const taskFilter = (messages, task) => (task || messages.some(taskOf)) && filter("Task name", "task");
 
+/** The shell pattern for the names that contain this text, in upper or lower case. */
+function patternOf(text) {
+  const literal = text.replace(/[*?[\\]/g, "\\$&");
+  return `*${literal.replace(/[a-z]/gi, (letter) => `[${letter.toLowerCase()}${letter.toUpperCase()}]`)}*`;
+}
+
 /** The responses of `peek` or `failed-list`, with only the tasks whose name contains `task`, if that is given. */
-export async function* matching(operation, fields, task) {
-  const fits = (message) => !task || taskOf(message)?.toLowerCase().includes(task.toLowerCase());
+export async function* matching(operation, fields, task, limit = PAGE_ROWS) {
   let { cursor } = fields;
   do {
-    const page = await call(operation, { ...fields, cursor, limit: task ? SEARCH_ROWS : PAGE_ROWS });
+    const page = await call(operation, { ...fields, cursor, limit, task: task ? patternOf(task) : undefined });
     cursor = page.cursor;
-    yield { messages: (page.messages ?? []).filter(fits), cursor };
+    yield { messages: page.messages ?? [], cursor };
   } while (cursor);
 }
 

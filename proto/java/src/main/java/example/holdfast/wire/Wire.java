@@ -2915,6 +2915,14 @@ public final class Wire {
         public String tag() { return tag == null ? "" : tag; }
         public PeekRequest tag(String value) { tag = value; return this; }
 
+        String task;
+        /**
+         * Only the messages whose attribute task, or its part after a dot, matches this shell pattern. A page can
+         * then be empty too.
+         */
+        public String task() { return task == null ? "" : task; }
+        public PeekRequest task(String value) { task = value; return this; }
+
         @Override public int operation() { return 25; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -2923,7 +2931,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, state, cursor, limit, from, to, retry, group, tag});
+            out.begin(new Object[] {queue, state, cursor, limit, from, to, retry, group, tag, task});
             out.text(1, queue);
             out.unsigned(29, state);
             out.bytes(30, cursor);
@@ -2933,6 +2941,7 @@ public final class Wire {
             out.bool(92, retry);
             out.text(7, group);
             out.text(5, tag);
+            out.text(957, task);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2946,6 +2955,7 @@ public final class Wire {
                 case 92 -> retry = in.bool();
                 case 7 -> group = in.text();
                 case 5 -> tag = in.text();
+                case 957 -> task = in.text();
                 default -> in.skip();
             }
         }
@@ -4518,15 +4528,28 @@ public final class Wire {
         public boolean whole() { return whole == null ? false : whole; }
         public RedriveStartRequest whole(boolean value) { whole = value; return this; }
 
+        Boolean inSteps;
+        /**
+         * With dry_run: the node may count without a task. The response then has the redrive 0, and a cursor until
+         * the counts are complete.
+         */
+        public boolean inSteps() { return inSteps == null ? false : inSteps; }
+        public RedriveStartRequest inSteps(boolean value) { inSteps = value; return this; }
+
+        byte[] cursor;
+        /** With in_steps: from the previous response. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public RedriveStartRequest cursor(byte[] value) { cursor = value; return this; }
+
         @Override public int operation() { return 56; }
         @Override public RedriveListReply newReply() { return new RedriveListReply(); }
         @Override public boolean isReadOnly() { return false; }
         @Override public boolean isRepeatable() {
-            return false;
+            return isPresent(dryRun) && isPresent(inSteps);
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, target, filter, rate, limit, dryRun, whole});
+            out.begin(new Object[] {queue, target, filter, rate, limit, dryRun, whole, inSteps, cursor});
             out.text(1, queue);
             out.text(145, target);
             out.text(22, filter);
@@ -4534,6 +4557,8 @@ public final class Wire {
             out.unsigned(31, limit);
             out.bool(147, dryRun);
             out.bool(193, whole);
+            out.bool(959, inSteps);
+            out.bytes(30, cursor);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4545,6 +4570,8 @@ public final class Wire {
                 case 31 -> limit = in.unsigned();
                 case 147 -> dryRun = in.bool();
                 case 193 -> whole = in.bool();
+                case 959 -> inSteps = in.bool();
+                case 30 -> cursor = in.bytes();
                 default -> in.skip();
             }
         }
@@ -6490,6 +6517,16 @@ public final class Wire {
         public Instant since() { return since; }
         public FailedListRequest since(Instant value) { since = value; return this; }
 
+        String task;
+        /** Only the tasks whose name matches, as in PEEK. */
+        public String task() { return task == null ? "" : task; }
+        public FailedListRequest task(String value) { task = value; return this; }
+
+        Boolean onlyIds;
+        /** Return entries instead of messages; a node before level 11 ignores it. */
+        public boolean onlyIds() { return onlyIds == null ? false : onlyIds; }
+        public FailedListRequest onlyIds(boolean value) { onlyIds = value; return this; }
+
         @Override public int operation() { return 94; }
         @Override public FailedListReply newReply() { return new FailedListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6499,7 +6536,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group,
-                since});
+                since, task, onlyIds});
             out.text(1, queue);
             out.bool(493, byError);
             out.bytes(494, errorId);
@@ -6511,6 +6548,8 @@ public final class Wire {
             out.text(41, key);
             out.text(7, group);
             out.time(411, since);
+            out.text(957, task);
+            out.bool(958, onlyIds);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6526,6 +6565,8 @@ public final class Wire {
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
                 case 411 -> since = in.time();
+                case 957 -> task = in.text();
+                case 958 -> onlyIds = in.bool();
                 default -> in.skip();
             }
         }
@@ -6956,6 +6997,16 @@ public final class Wire {
         public Instant since() { return since; }
         public RetryingListRequest since(Instant value) { since = value; return this; }
 
+        String task;
+        /** Only the tasks whose name matches, as in PEEK. */
+        public String task() { return task == null ? "" : task; }
+        public RetryingListRequest task(String value) { task = value; return this; }
+
+        Boolean onlyIds;
+        /** Return entries instead of messages; a node before level 11 ignores it. */
+        public boolean onlyIds() { return onlyIds == null ? false : onlyIds; }
+        public RetryingListRequest onlyIds(boolean value) { onlyIds = value; return this; }
+
         @Override public int operation() { return 100; }
         @Override public FailedListReply newReply() { return new FailedListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6965,7 +7016,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group,
-                includeReady, since});
+                includeReady, since, task, onlyIds});
             out.text(1, queue);
             out.bool(493, byError);
             out.bytes(494, errorId);
@@ -6978,6 +7029,8 @@ public final class Wire {
             out.text(7, group);
             out.bool(126, includeReady);
             out.time(411, since);
+            out.text(957, task);
+            out.bool(958, onlyIds);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6994,6 +7047,8 @@ public final class Wire {
                 case 7 -> group = in.text();
                 case 126 -> includeReady = in.bool();
                 case 411 -> since = in.time();
+                case 957 -> task = in.text();
+                case 958 -> onlyIds = in.bool();
                 default -> in.skip();
             }
         }
@@ -11121,14 +11176,21 @@ public final class Wire {
         public List<RedriveInfo> redrives() { return redrives == null ? List.of() : redrives; }
         public RedriveListReply redrives(List<RedriveInfo> value) { redrives = value; return this; }
 
+        byte[] cursor;
+        /** With in_steps: repeat the request with it. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public RedriveListReply cursor(byte[] value) { cursor = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {redrives});
+            out.begin(new Object[] {redrives, cursor});
             out.records(149, redrives);
+            out.bytes(30, cursor);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 149 -> redrives = in.records(RedriveInfo::new);
+                case 30 -> cursor = in.bytes();
                 default -> in.skip();
             }
         }
@@ -12395,11 +12457,17 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public FailedListReply cursor(byte[] value) { cursor = value; return this; }
 
+        List<FailedEntry> entries;
+        /** With only_ids: the messages. */
+        public List<FailedEntry> entries() { return entries == null ? List.of() : entries; }
+        public FailedListReply entries(List<FailedEntry> value) { entries = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {messages, errors, cursor});
+            out.begin(new Object[] {messages, errors, cursor, entries});
             out.records(89, messages);
             out.records(495, errors);
             out.bytes(30, cursor);
+            out.records(2, entries);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -12407,6 +12475,7 @@ public final class Wire {
                 case 89 -> messages = in.records(Message::new);
                 case 495 -> errors = in.records(ErrorCount::new);
                 case 30 -> cursor = in.bytes();
+                case 2 -> entries = in.records(FailedEntry::new);
                 default -> in.skip();
             }
         }
