@@ -51,8 +51,12 @@ can_use()
 
 tools=${HOLDFAST_TOOLS:-$source_root/build/tools}
 
-# The Python of the client, and of every tool from PyPI. python3 is Debian's, which cannot import the client.
+# The Python of the client, and of the tools from PyPI. python3 is Debian's, which cannot import the client.
 python_version=$(<"$source_root/.python-version")
+
+# find_python: print its real path, because other users may not be able to follow pyenv's links. pyenv chooses the
+# version by the current folder.
+find_python() { (cd "$source_root" && "python$python_version" -c 'import os, sys; print(os.path.realpath(sys.executable))'); }
 
 tool_stamp()
 {
