@@ -18,18 +18,14 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("tests/lib", "proto/python")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
 import support
 
-PYTHON = Path(os.environ.get("HOLDFAST_TOOLS", support.ROOT / "build/tools")).resolve() / "python-client/bin/python"
-if Path(sys.executable) != PYTHON:  # It has the client's dependencies.
-    if not PYTHON.exists():
-        print("skipped: python-client is not installed (tests/tools/install python-client)")
-        sys.exit(77)
-    os.execv(PYTHON, [PYTHON, "-B", *sys.argv])
+support.use_client_python()
+# ruff: noqa: E402
 
-import holdfast_client as holdfast  # noqa: E402
-from holdfast_client._spec import Field  # noqa: E402
+import holdfast_client as holdfast
+from holdfast_client._spec import Field
 
 RATE, AT_ONCE = 2, 4
 SLACK_MS = 20  # See "Rate limits" in docs/semantics.md.

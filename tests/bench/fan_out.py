@@ -12,7 +12,12 @@ import unittest
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("tests/lib", "proto/python")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import use_client_python
+
+use_client_python()
+# ruff: noqa: E402
+
 import holdfast_client as holdfast
 from support import enter_temporary_folder, start_cluster
 

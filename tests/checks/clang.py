@@ -5,6 +5,7 @@ It configures a build for clang and runs its commands with -fsyntax-only, which 
 
 usage: tests/checks/clang.py [PREFIX...]      only the sources whose paths begin with one of these
 """
+
 import json
 import os
 import shlex

@@ -2,11 +2,10 @@
 # Refuse JavaScript, CSS or Python that is not formatted, or in which a linter finds a mistake.
 #
 #   JavaScript, CSS   Biome, configured by .biome.json
-#   all Python        black at 120 columns, and pyflakes
-#   new Python        ruff, configured by .ruff.toml; mypy --strict, except on tests
+#   all Python        pyflakes
+#   new Python        black at 120 columns; ruff, configured by .ruff.toml; mypy --strict, except on tests
 #
-# A file is new if tests/checks/older_files does not name it. black 23 and 25 (Debian 12 and 13) agree if an empty line
-# follows a module's docstring, and no conditional expression has to be broken over lines.
+# A file is new if tests/checks/older_files does not name it.
 #
 # usage: tests/checks/scripts.sh [--write] [ROOT]      --write: format the files first
 #
@@ -30,21 +29,21 @@ mapfile -t python < <({
 mapfile -t new < <(printf '%s\n' "${python[@]}" | grep -vxFf tests/checks/older_files | grep .)
 mapfile -t typed < <(printf '%s\n' "${new[@]}" | grep -vE '(^|/)(tests/|test_[^/]*$)|^proto/python/' | grep .)
 
-if [ ${#python[@]} -gt 0 ] && can_use black && can_use pyflakes3; then
-    mode=(--check --diff)
-    [ -z "$write" ] || mode=()
-    black --quiet --line-length 120 "${mode[@]}" "${python[@]}" ||
-        refuse 'black would change the lines above; tests/checks/scripts.sh --write does it'
-    pyflakes3 "${python[@]}" || refuse 'pyflakes found the mistakes above'
+linters=$tools/python-linters/bin
+if [ ${#python[@]} -gt 0 ] && can_use_tool python-linters; then
+    "$linters/pyflakes" "${python[@]}" || refuse 'pyflakes found the mistakes above'
 fi
 
-if [ ${#new[@]} -gt 0 ] && can_use_tool python-linters; then
-    linters=$tools/python-linters/bin
+if [ ${#new[@]} -gt 0 ] && have_tool python-linters; then
+    mode=(--check --diff)
+    [ -z "$write" ] || mode=()
+    "$linters/black" --quiet --line-length 120 "${mode[@]}" "${new[@]}" ||
+        refuse 'black would change the lines above; tests/checks/scripts.sh --write does it'
     "$linters/ruff" check --quiet --no-cache "${new[@]}" || refuse 'ruff found the mistakes above'
     # One folder at a time: scripts in different folders may have the same module name.
     for folder in $(printf '%s\n' "${typed[@]}" | xargs -r dirname | sort -u); do
         mapfile -t files < <(printf '%s\n' "${typed[@]}" | grep -x "$folder/[^/]*")
-        path=$folder options=()
+        path=$folder options=(--python-version 3.11) # Debian 12's, unless the folder uses the client
         if [ "$folder" = docs/examples/fastapi ]; then
             can_use_tool fastapi || continue
             path=proto/python options=(--python-executable "$tools/fastapi/bin/python" --follow-imports silent)
@@ -52,12 +51,12 @@ if [ ${#new[@]} -gt 0 ] && can_use_tool python-linters; then
             can_use_tool python-client || continue
             path=proto/python options=(--python-executable "$tools/python-client/bin/python" --follow-imports silent)
         fi
-        MYPYPATH=$path "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary "${options[@]}" \
+        MYPYPATH=$path "$linters/mypy" --strict --scripts-are-modules --no-error-summary "${options[@]}" \
             --cache-dir "$tools/python-linters/cache" "${files[@]}" || refuse 'mypy found the mistakes above'
     done
     # The Python client is checked as a package, against its dependencies.
     if [ -d proto/python ] && can_use_tool python-client; then
-        "$linters/mypy" --strict --python-version 3.11 --python-executable "$tools/python-client/bin/python" \
+        "$linters/mypy" --strict --python-executable "$tools/python-client/bin/python" \
             --no-error-summary --cache-dir "$tools/python-linters/cache" proto/python/{holdfast_client,examples} ||
             refuse 'mypy found the mistakes above'
     fi

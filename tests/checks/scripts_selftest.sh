@@ -3,7 +3,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/lib/harness.sh
-need black pyflakes3
 can_use_tool python-linters && can_use_tool biome || finish
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT

@@ -30,7 +30,12 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests/lib", "proto/python")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import use_client_python
+
+use_client_python()
+# ruff: noqa: E402
+
 import holdfast_client as holdfast
 import lmdb_file
 from bugs_cluster import CORRECTED, cli, temporary_cluster

@@ -18,7 +18,12 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
-sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests/lib", "proto/python", "proto/spec")]
+sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests/lib", "proto/spec")]
+from support import use_client_python
+
+use_client_python()
+# ruff: noqa: E402
+
 import holdfast_client as holdfast
 from generator.load import load
 from generator.queue_attributes import load_queue_attributes

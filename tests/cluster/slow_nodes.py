@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Slow and hung machines, on real processes with default options. The figures of etcd are printed beside Holdfast's.
 
 usage: HOLDFAST_BUILD=build [HOLDFAST_TIMING=1] [HOLDFAST_SECONDS=600] tests/cluster/slow_nodes.py [CLASS[.TEST]]...
@@ -14,7 +14,11 @@ import time
 import unittest
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests/lib", "tests/bench", "proto/python")]
+sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests/lib", "tests/bench")]
+from support import use_client_python
+
+use_client_python()
+# ruff: noqa: E402
 
 import holdfast_client
 from peer.memory import empty_page_cache

@@ -6,6 +6,7 @@ ports and be the DNS server.
 
 usage: HOLDFAST_BUILD=BUILD tests/install/archive.py
 """
+
 import json
 import os
 import re

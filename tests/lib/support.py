@@ -9,6 +9,7 @@ import json
 import os
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -23,6 +24,18 @@ TIMING = os.environ.get("HOLDFAST_TIMING") == "1"  # upper bounds on durations a
 FUTURE_YEAR = time.gmtime().tm_year + 2
 FUTURE_MS = calendar.timegm((FUTURE_YEAR, 1, 1, 0, 0, 0)) * 1000  # when that year begins
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def use_client_python():
+    """Restart this script with the Python and the packages that holdfast_client needs. Call it before that import."""
+    environment = Path(os.environ.get("HOLDFAST_TOOLS", ROOT / "build/tools")).resolve() / "python-client"
+    if Path(sys.prefix) != environment:
+        if not (environment / "installed").exists():
+            print("skipped: python-client is not installed (tests/tools/install python-client)")
+            sys.exit(77)
+        python = environment / "bin/python"
+        os.execv(python, [python, *sys.orig_argv[1:]])
+    sys.path.append(str(ROOT / "proto/python"))
 
 
 def until(condition, what="the condition", patience=PATIENCE, interval=0.01):

@@ -32,11 +32,11 @@ class AsyncClient(AsyncCaller):
         self.ops = AsyncOps(self._runner)
         """Every operation of the protocol."""
 
-    def queue(self, name: str) -> "AsyncQueue":
+    def queue(self, name: str) -> AsyncQueue:
         """A handle for a queue. This does not create it."""
         return AsyncQueue(self, name)
 
-    def topic(self, name: str) -> "AsyncTopic":
+    def topic(self, name: str) -> AsyncTopic:
         """A handle for a topic. This does not create it."""
         return AsyncTopic(self._runner, name)
 

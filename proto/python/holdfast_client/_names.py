@@ -58,7 +58,7 @@ async def connect(name: str, port: int) -> socket.socket:
     rounds = [ADDRESS_PATIENCE, None] if len(addresses) > 1 else [None]
     *first, (last, _) = ((address, patience) for patience in rounds for address in addresses)
     for address, patience in first:
-        with suppress(OSError, asyncio.TimeoutError):
+        with suppress(OSError):
             return await asyncio.wait_for(_connect(address, port), patience)
     return await _connect(last, port)
 

@@ -6,14 +6,12 @@ A plan is a generator that yields requests and is sent their replies; a failed r
 
 import functools
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, cast
 
 from ._core.call import Reply, Request
 from ._runners import LoopRunner, ThreadRunner
 
-T = TypeVar("T")
-P = ParamSpec("P")
-Plan = Generator[Request, Reply, T]
+type Plan[T] = Generator[Request, Reply, T]
 
 
 class Caller:
@@ -35,10 +33,7 @@ class AsyncCaller(Caller):
     _runner: LoopRunner
 
 
-C = TypeVar("C", bound=Caller)
-
-
-def blocking(function: Callable[Concatenate[C, P], Plan[T]]) -> Callable[Concatenate[C, P], T]:
+def blocking[C: Caller, **P, T](function: Callable[Concatenate[C, P], Plan[T]]) -> Callable[Concatenate[C, P], T]:
     @functools.wraps(function)
     def method(self: C, /, *args: P.args, **kwargs: P.kwargs) -> T:
         plan, runner = function(self, *args, **kwargs), cast(ThreadRunner, self._runner)
@@ -57,7 +52,9 @@ def blocking(function: Callable[Concatenate[C, P], Plan[T]]) -> Callable[Concate
     return method
 
 
-def awaitable(function: Callable[Concatenate[C, P], Plan[T]]) -> Callable[Concatenate[C, P], Coroutine[Any, Any, T]]:
+def awaitable[C: Caller, **P, T](
+    function: Callable[Concatenate[C, P], Plan[T]],
+) -> Callable[Concatenate[C, P], Coroutine[Any, Any, T]]:
     @functools.wraps(function)
     async def method(self: C, /, *args: P.args, **kwargs: P.kwargs) -> T:
         plan, runner = function(self, *args, **kwargs), cast(LoopRunner, self._runner)

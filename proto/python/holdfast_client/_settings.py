@@ -54,10 +54,10 @@ class Settings:
     tls_server_name: str
     hooks: Hooks | None
 
-    def redirection(self) -> "Redirection | None":
+    def redirection(self) -> Redirection | None:
         return redirections[-1] if redirections and not self.explicit else None
 
-    def redirected(self, redirection: "Redirection | None") -> "Settings":
+    def redirected(self, redirection: Redirection | None) -> Settings:
         return replace(self, addresses=[redirection.address], tls=None) if redirection else self
 
     def read_token(self) -> str:
@@ -121,7 +121,7 @@ class _TlsFiles:
 def _load_tls(ca: str, certificate: str, key: str) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cafile=ca or None)
-        # Python 3.13 sets this flag, which rejects the CAs of clusters that were set up before release 0.4.0.
+        # This flag is set by default, and rejects the CAs of clusters that were set up before release 0.4.0.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if certificate:
             context.load_cert_chain(certificate, key or None)

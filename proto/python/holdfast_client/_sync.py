@@ -33,11 +33,11 @@ class Client(SyncCaller):
         self.ops = Ops(self._runner)
         """Every operation of the protocol."""
 
-    def queue(self, name: str) -> "Queue":
+    def queue(self, name: str) -> Queue:
         """A handle for a queue. This does not create it."""
         return Queue(self, name)
 
-    def topic(self, name: str) -> "Topic":
+    def topic(self, name: str) -> Topic:
         """A handle for a topic. This does not create it."""
         return Topic(self._runner, name)
 

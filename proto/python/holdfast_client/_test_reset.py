@@ -3,19 +3,18 @@
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from ._sync import Client
 from .errors import BundleEnded, InvalidArgument, MessageNotFound
 from .records import BundleInfo, BundleState, CountReply, MessageState, PauseMode, QueueInfo, TopicInfo
 
-Item = TypeVar("Item", QueueInfo, TopicInfo, BundleInfo)
-
 PAGE = 100
 ALL_BUT_LEASED = 2 + 8 + 16 + 32  # see QUEUE_PURGE in docs/protocol.md
 
 
-def _list_all(page_after: Callable[[str | None], list[Item]]) -> Iterator[Item]:
+def _list_all[Item: (QueueInfo, TopicInfo, BundleInfo)](
+    page_after: Callable[[str | None], list[Item]],
+) -> Iterator[Item]:
     page = page_after(None)
     yield from page
     while len(page) == PAGE:

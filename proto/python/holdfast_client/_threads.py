@@ -10,9 +10,8 @@ import threading
 from _queue import SimpleQueue  # gevent replaces the one in `queue`
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
-T = TypeVar("T")
 Join = Callable[[float], object]
 """Waits for the end of a thread, at most for this many seconds."""
 
@@ -58,7 +57,7 @@ def start_thread(function: Callable[[], object], name: str) -> Join:
     return lambda timeout: running.acquire(timeout=timeout) and running.release()
 
 
-class Inbox(Protocol[T]):
+class Inbox[T](Protocol):
     def put(self, item: T, /) -> None:
         """Safe in any thread."""
 
@@ -77,7 +76,7 @@ class Greenlets:
         self._loop.run_callback_threadsafe(self._gevent.spawn, function)
 
 
-class GreenletInbox(Generic[T]):
+class GreenletInbox[T]:
     def __init__(self) -> None:
         self._queue = importlib.import_module("gevent.queue").Queue()
         self._loop = sys.modules["gevent"].get_hub().loop

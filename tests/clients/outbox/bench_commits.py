@@ -33,12 +33,10 @@ def rate(server, table):
 def test_commits_with_an_outbox_row(request, synchronous):
     server = Postgres()
     request.addfinalizer(server.remove)
-    server.sql(
-        f"""{print_schema()}
+    server.sql(f"""{print_schema()}
         CREATE TABLE plain (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, queue text, body text);
         CREATE TABLE orders (id int PRIMARY KEY, paid boolean);
-        INSERT INTO orders SELECT generate_series(1, {ORDERS})"""
-    )
+        INSERT INTO orders SELECT generate_series(1, {ORDERS})""")
     if synchronous:
         request.addfinalizer(Postgres(primary=server, follows=True).remove)
         (server.folder / "data/postgresql.auto.conf").write_text("synchronous_standby_names = '*'\n")

@@ -159,13 +159,11 @@ def test_bad_rows_are_set_aside_and_blocked_queues_hold_up_no_other(database, cl
     brief.create(dedup_window=WINDOW - 1)
     for blocked in missing, unique, full, brief:
         database.insert(blocked, range(20))
-    database.sql(
-        f"""INSERT INTO holdfast_outbox (queue, body, key, delay) VALUES
+    database.sql(f"""INSERT INTO holdfast_outbox (queue, body, key, delay) VALUES
         ('{queue.name}', 'first', NULL, NULL), ('{queue.name}', repeat('x', 2000000), NULL, NULL),
         ('{queue.name}', 'long key', repeat('k', 200), NULL), ('{queue.name}', 'far', NULL, '100000000 years'),
         ('', 'no name', NULL, NULL), ('{queue.name}', 'last', NULL, NULL),
-        ('{queue.name}', repeat('x', 7000000), NULL, NULL)"""
-    )
+        ('{queue.name}', repeat('x', 7000000), NULL, NULL)""")
     query = "SELECT split_part(error, ':', 1), set_aside FROM holdfast_outbox WHERE error <> '' ORDER BY position"
     expected = [(status, False) for status in ("QueueNotFound", "Conflict", "QueueFull", "Conflict")]
     expected += [(status, True) for status in ("TooLarge", *["InvalidArgument"] * 3, "TooLarge")]

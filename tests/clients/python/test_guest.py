@@ -32,8 +32,7 @@ def handle(message):
 @pytest.mark.parametrize("work", WORK)
 def test_a_handler_can_terminate_its_children(jobs, run, work):
     jobs.send_batch(["x"] * 10)
-    program = run(
-        """
+    program = run("""
 def handle(message):
     with multiprocessing.Pool(2) as pool:
         pool.map(abs, range(4))
@@ -42,17 +41,14 @@ def handle(message):
     child.terminate()
     child.join()
     assert child.exitcode == -signal.SIGTERM
-"""
-        + WORK[work]
-    )
+""" + WORK[work])
     await_stats(jobs, acked_total=10)
     assert program.process.poll() is None
 
 
 def test_a_child_has_the_signal_handlers_from_before_work(jobs, run):
     jobs.send("x")
-    program = run(
-        """
+    program = run("""
         def own(*_): pass
         signal.signal(signal.SIGTERM, own)
         def handle(message):
@@ -62,8 +58,7 @@ def test_a_child_has_the_signal_handlers_from_before_work(jobs, run):
                 handlers = signal.getsignal(signal.SIGTERM), signal.getsignal(signal.SIGINT)
                 sys.exit(7 if handlers == (own, signal.default_int_handler) else 1)
         jobs.work(handle)
-        """
-    )
+        """)
     assert program.await_line("exit") == "7"
     await_stats(jobs, acked_total=1, failed=0)
 
@@ -86,21 +81,18 @@ def test_sends_during_exit(holdfast, jobs, run, connected):
 
 
 def test_a_finalizer_at_exit_does_not_hang(jobs, run):
-    program = run(
-        """
+    program = run("""
         class Goodbye:
             def __del__(self, send=jobs.send):
                 send("bye")
         goodbye = Goodbye()
         jobs.stats()
-        """
-    )
+        """)
     program.ends()
 
 
 def test_host_names_after_the_main_thread_has_ended(holdfast, jobs, run):
-    program = run(
-        f"""
+    program = run(f"""
         address = "{holdfast.address.replace("127.0.0.1", "localhost")}"
         async def send():
             async with holdfast.AsyncClient(address) as client:
@@ -110,8 +102,7 @@ def test_host_names_after_the_main_thread_has_ended(holdfast, jobs, run):
             holdfast.Client(address).queue("jobs").send("x")
             asyncio.run(send())
         threading.Thread(target=late).start()
-        """
-    )
+        """)
     program.ends()
     assert jobs.stats().ready == 2, program.log
 
@@ -228,13 +219,11 @@ def test_a_background_worker_logs_why_it_ended(holdfast, caplog):
 
 def test_a_handler_that_blocks_the_loop_for_good_is_interrupted(holdfast, jobs, run):
     jobs.send("hang")
-    program = run(
-        """
+    program = run("""
         async def handle(message):
             time.sleep(600 if message.text() == "hang" else 0)
         asyncio.run(holdfast.AsyncClient().queue("jobs").work(handle, concurrency=2, give_up_after=1))
-        """
-    )
+        """)
     assert "give_up_after" in until(lambda: stored_errors(holdfast))["hang"]
     jobs.send("next")
     await_stats(jobs, acked_total=1)
@@ -244,13 +233,11 @@ def test_a_handler_that_blocks_the_loop_for_good_is_interrupted(holdfast, jobs, 
 def test_a_result_is_reported_before_the_next_task_blocks_the_loop(jobs, run):
     """Each handler blocks the loop until the test has seen the previous ack."""
     jobs.send_batch(list("abc"))
-    program = run(
-        """
+    program = run("""
         async def handle(message):
             input()
         asyncio.run(holdfast.AsyncClient().queue("jobs").work(handle, concurrency=3))
-        """
-    )
+        """)
     for done in 1, 2, 3:
         program.resume()
         await_stats(jobs, acked_total=done)
@@ -258,8 +245,7 @@ def test_a_result_is_reported_before_the_next_task_blocks_the_loop(jobs, run):
 
 def test_exit_in_a_task_of_the_handler_fails_only_its_message(holdfast, jobs, run):
     jobs.send_batch(["gather", "wait_for", "group", "cancel"])
-    program = run(
-        """
+    program = run("""
         async def leave():
             sys.exit(2)
         async def handle(message):
@@ -278,8 +264,7 @@ def test_exit_in_a_task_of_the_handler_fails_only_its_message(holdfast, jobs, ru
                 await client.serve(client.queue("jobs").consumer(handle))
             print(asyncio.get_running_loop().get_task_factory())
         asyncio.run(main())
-        """
-    )
+        """)
     await_stats(jobs, scheduled=3, acked_total=1)
     assert all("SystemExit: 2" in error for error in stored_errors(holdfast).values())
     program.process.terminate()
@@ -288,8 +273,7 @@ def test_exit_in_a_task_of_the_handler_fails_only_its_message(holdfast, jobs, ru
 
 def test_exit_in_a_task_of_another_factory_counts_as_a_crash(jobs, run):
     jobs.send("x")
-    run(
-        """
+    run("""
         async def leave():
             sys.exit(2)
         async def handle(message):
@@ -298,16 +282,14 @@ def test_exit_in_a_task_of_another_factory_counts_as_a_crash(jobs, run):
             asyncio.get_running_loop().set_task_factory(lambda loop, *rest, **more: asyncio.Task(*rest, **more))
             await holdfast.AsyncClient().queue("jobs").work(handle)
         asyncio.run(main())
-        """
-    ).ends(2)
+        """).ends(2)
     await_stats(jobs, failed=1)
 
 
 @pytest.mark.parametrize("ending", ["return", "os.kill(os.getpid(), signal.SIGUSR1)"])
 def test_the_end_of_an_asyncio_program_is_no_failure(jobs, run, ending):
     jobs.send("x")
-    run(
-        f"""
+    run(f"""
         signal.signal(signal.SIGUSR1, lambda *_: sys.exit())
         async def main():
             began = asyncio.Event()
@@ -319,8 +301,7 @@ def test_the_end_of_an_asyncio_program_is_no_failure(jobs, run, ending):
             task = asyncio.create_task(holdfast.AsyncClient().queue("jobs").work(handle))
             await began.wait()
         asyncio.run(main())
-        """
-    ).ends()
+        """).ends()
     await_stats(jobs, leased=0)
     assert jobs.stats().failed == jobs.stats().acked_total == 0
 

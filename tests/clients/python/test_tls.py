@@ -55,19 +55,6 @@ def cluster(folder, monkeypatch):
         yield ca
 
 
-@pytest.fixture(autouse=True)
-def strict_by_default(monkeypatch):
-    """Any Python checks certificates as 3.13 does."""
-    create = ssl.create_default_context
-
-    def create_strict(*arguments, **options):
-        context = create(*arguments, **options)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", create_strict)
-
-
 def round_trip(**options):
     with hf.Client(timeout=PATIENCE, **options) as client:
         client.queue("jobs").send("x")

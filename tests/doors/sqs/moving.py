@@ -204,15 +204,13 @@ class WithTls(WithoutTls):
     @classmethod
     def connect(cls) -> None:
         os.environ["HOLDFAST_TOKEN"] = "a-token-of-the-root-of-this-test"
-        shell(
-            """umask 077
+        shell("""umask 077
             echo $HOLDFAST_TOKEN >root
             openssl rand -hex 32 >key-secret
             new='openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2'
             $new -subj /CN=ca -addext keyUsage=keyCertSign -keyout ca.key -out ca.crt
             $new -subj /CN=gateway -CA ca.crt -CAkey ca.key -keyout gateway.key -out gateway.crt \
-                -addext subjectAltName=IP:10.0.0.1 -addext basicConstraints=CA:FALSE"""
-        )
+                -addext subjectAltName=IP:10.0.0.1 -addext basicConstraints=CA:FALSE""")
         start_cluster(
             "--nodes", "1", "--base-port", "7400", "--", "--auth", "yes", "--root-token-file", f"{Path.cwd()}/root"
         )

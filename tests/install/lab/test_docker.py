@@ -1,6 +1,7 @@
 """deploy/containers.md and the quick start on real Docker."""
 
 import re
+import sys
 import unittest
 from pathlib import Path
 
@@ -30,10 +31,12 @@ class Machine(unittest.TestCase):
         Path("m1/clone/container.py").write_text(example.replace("127.0.0.1:7410", "node1:7400"))
         sh(1, f"cp -r {ROOT}/proto/python/holdfast_client {msgpack.__path__[0]} .")
         # The container borrows the host's Python.
-        inside = "docker run --rm --network deploy_default -v /usr:/usr:ro -v $PWD:/app:ro --entrypoint '' holdfast"
+        python = Path(sys.executable).resolve()
+        volumes = " ".join(f"-v {folder}:{folder}:ro" for folder in sorted({"/usr", sys.base_prefix}))
+        inside = f"docker run --rm --network deploy_default {volumes} -v $PWD:/app:ro --entrypoint '' holdfast"
         for leader in 1, 2, 3:
             sh(1, f"{COMPOSE} exec gateway holdfast cluster transfer {leader}")
-            for command in "python3 -u host.py", f"{inside} /usr/bin/python3 -u /app/container.py":
+            for command in f"{python} -u host.py", f"{inside} {python} -u /app/container.py":
                 wait = "until grep 'received invoice 17' out; do kill -0 $!; sleep 0.5; done"
                 sh(1, f": >out; {command} >out & {wait}; kill $!; wait $!")
             for service in "node1", "gateway":

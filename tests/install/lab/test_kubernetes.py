@@ -142,11 +142,9 @@ class Chart(Installation):
         for target in gateway, "holdfast-0.holdfast:7402":
             login = '-H "Authorization: Bearer $(secret holdfast-metrics token)"'
             sh(f"until curl -fso body {login} {target}/metrics; do sleep 2; done")
-        sh(
-            """eval "$(admin holdfast user key shop sqs --key-secret-file /etc/holdfast/key-secret)"
+        sh("""eval "$(admin holdfast user key shop sqs --key-secret-file /etc/holdfast/key-secret)"
             curl -f --aws-sigv4 aws:amz:eu-central-1:sqs --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \\
-                -s --cacert gateway-ca.crt https://holdfast-gateway:7480 -d Action=ListQueues"""
-        )
+                -s --cacert gateway-ca.crt https://holdfast-gateway:7480 -d Action=ListQueues""")
         files = sh("kubectl exec deployment/holdfast-gateway -- ls /etc/holdfast")
         self.assertEqual(files.split(), ["ca.crt", "key-secret", "tls.crt"])
         self.assertIn("PodMonitor", sh("helm template deploy/kubernetes/chart --set monitoring.podMonitor=true"))
@@ -372,10 +370,8 @@ class Manifest(Installation):
         sh(f"helm lint deploy/kubernetes/chart; deploy/kubernetes/generate; diff -r {{.,{ROOT}}}/deploy/kubernetes")
 
     def test_with_a_kustomize_prefix(self) -> None:
-        sh(
-            """cp -r deploy/kubernetes base
-            echo '{namePrefix: our-, resources: [holdfast.yaml, backups.yaml]}' >base/kustomization.yaml"""
-        )
+        sh("""cp -r deploy/kubernetes base
+            echo '{namePrefix: our-, resources: [holdfast.yaml, backups.yaml]}' >base/kustomization.yaml""")
         steps = page("Certificates", 2, 3).replace("holdfast", "our-holdfast") + page("Gateway settings", 1)
         steps += page("Without Helm", 1)
         steps = re.sub("apply -f .*", "apply -k base", steps)

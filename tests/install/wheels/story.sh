@@ -59,7 +59,7 @@ deactivate
 venv/bin/pytest -q test_page.py
 
 echo "---- the client from a git URL"
-python3 -m venv from-git
+"python$(<"$tree/.python-version")" -m venv from-git
 # shellcheck disable=SC1091 # it was just created
 . from-git/bin/activate
 pip install --quiet dist/holdfast_server-*"$(uname -m)".whl pytest celery

@@ -10,7 +10,6 @@ from .._spec import Field, Limit
 from .._values import Duration, Fields, milliseconds, seconds
 from .slots import Slots
 
-
 AFTER_CANCEL = 5.0  # seconds within which a handler is expected to end when it is cancelled
 EXCUSED_DELAY = 1.0  # seconds after which a job returns whose handler has met an outage or a lack of room
 AFTER_PAUSE = 1.0  # seconds after the pause of a rejected call in which its handler still counts as waiting
@@ -160,7 +159,7 @@ class Job:
     """Added to each renewal of a suspect that has outlasted its isolation. After a crash, the others return first."""
     renewing: bool = False
     renewable: bool = True
-    follower: "Job | None" = None
+    follower: Job | None = None
     """The next message of its run."""
     follows: bool = False
     """It waits behind another message of its run."""

@@ -11,18 +11,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from types import TracebackType
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from .._message import BaseMessage
 from .._verdict import Later, check_result
 
-T = TypeVar("T")
-E = TypeVar("E", threading.Event, asyncio.Event)
-
 STOP_CHECK = 0.1  # seconds
 
 
-class BatchJob(Generic[T]):
+class BatchJob[T]:
     """One job of a batch."""
 
     def __init__(self, args: T, id: str = "") -> None:
@@ -51,7 +48,7 @@ def _is_cancelled(message: BaseMessage) -> bool:
 
 
 @dataclass
-class _Batch(Generic[E]):
+class _Batch[E: (threading.Event, asyncio.Event)]:
     full: E
     done: E
     closes_at: float
@@ -71,7 +68,9 @@ class Gatherer:
         self._open: _Batch[Any] | None = None
         self._lock = threading.Lock()
 
-    def _join(self, job: BatchJob[Any], message: BaseMessage, event: type[E]) -> _Batch[E]:
+    def _join[E: (threading.Event, asyncio.Event)](
+        self, job: BatchJob[Any], message: BaseMessage, event: type[E]
+    ) -> _Batch[E]:
         with self._lock:
             batch = self._open = self._open or _Batch(event(), event(), time.monotonic() + self._batching.within)
             batch.jobs.append(job)

@@ -5,7 +5,7 @@ import weakref
 from collections.abc import Callable, Collection, Coroutine, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, ParamSpec, Protocol, TypeVar, Unpack, cast, overload
+from typing import Any, Protocol, Unpack, cast, overload
 
 from .._async import AsyncClient
 from .._calls import create_for_kinds
@@ -24,27 +24,19 @@ from .form import BatchForm, Form
 from .kind import Kind, KindOptions, send_all
 from .schedules import set_schedules
 
-P = ParamSpec("P")
-R = TypeVar("R")
-T = TypeVar("T")
-D = TypeVar("D", bound=Dispatch)
-
 CONCURRENCY = 10
 
 
 class Decorator(Protocol):
     @overload
-    def __call__(self, function: Callable[P, Coroutine[Any, Any, R]], /) -> Kind[P, R]:
-        ...
+    def __call__[**P, R](self, function: Callable[P, Coroutine[Any, Any, R]], /) -> Kind[P, R]: ...
 
     @overload
-    def __call__(self, function: Callable[P, R], /) -> Kind[P, R]:
-        ...
+    def __call__[**P, R](self, function: Callable[P, R], /) -> Kind[P, R]: ...
 
 
 class BatchDecorator(Protocol):
-    def __call__(self, function: Callable[[list[BatchJob[T]]], object], /) -> Kind[[T], None]:
-        ...
+    def __call__[T](self, function: Callable[[list[BatchJob[T]]], object], /) -> Kind[[T], None]: ...
 
 
 def _check_parentheses(decorator: str, positional: object) -> None:
@@ -176,7 +168,7 @@ class Jobs:
         return [kind for kind in kinds if kind.queue in names]
 
     @staticmethod
-    def _workers(
+    def _workers[D: Dispatch](
         kinds: list[Kind[..., Any]], dispatch: type[D], options: WorkOptions
     ) -> Iterator[tuple[str, D, WorkOptions]]:
         """One for each queue, on shared slots, and one for each kind with batches."""

@@ -3,7 +3,7 @@
 import copy
 import re
 from collections.abc import Callable, Coroutine, Iterable
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Self, TypedDict, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Any, Literal, Self, TypedDict, Unpack, cast
 from uuid import uuid4
 
 from .. import _calls as calls
@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from .batch import Batching
     from .jobs import Jobs
 
-P = ParamSpec("P")
-R = TypeVar("R")
 OnDead = Literal["wait", "continue"]
 
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:/-]*")
@@ -117,10 +115,10 @@ def _result(queue: calls.Named, form: Form, id: str, timeout: Duration | None) -
 _send_now, _send_soon = blocking(_send), awaitable(_send)
 
 
-class Sent(Generic[R]):
+class Sent[R]:
     """A job that was sent."""
 
-    def __init__(self, kind: "Kind[..., R]", id: str) -> None:
+    def __init__(self, kind: Kind[..., R], id: str) -> None:
         self._kind = kind
         self.id = id
 
@@ -133,7 +131,7 @@ class Sent(Generic[R]):
         return cast(R, await awaitable(_result)(self._kind._async_queue, self._kind._form, self.id, timeout))
 
 
-class Kind(Generic[P, R]):
+class Kind[**P, R]:
     """A kind of job, from `Jobs.kind`. The methods whose names end with `_async` are for asyncio."""
 
     def __init__(self, jobs: "Jobs", name: str, form: Form, options: KindOptions) -> None:

@@ -73,7 +73,7 @@ class Feed(Executor):
     def has_news(self) -> bool:
         return bool(self.missing or self.error or any(feed._queued for feed in tuple(self._siblings)))
 
-    def take(self) -> tuple["Feed", Job] | None:
+    def take(self) -> tuple[Feed, Job] | None:
         for feed in tuple(self._siblings):
             with suppress(IndexError):
                 while feed._queued:

@@ -59,7 +59,7 @@ class Broker:
     options: ClientOptions
 
     @classmethod
-    def parse(cls, url: str) -> "Broker":
+    def parse(cls, url: str) -> Broker:
         match = _URL.fullmatch(url)
         if match is None:
             raise ValueError("the broker URL must have the form holdfast://[USER:PASSWORD@]HOST:PORT,.../PREFIX")
@@ -75,7 +75,7 @@ class Broker:
         return cls(match["hosts"] or None, prefix and prefix + "/", options)
 
     @classmethod
-    def merge(cls, urls: list[str]) -> "Broker":
+    def merge(cls, urls: list[str]) -> Broker:
         """kombu's alternative URLs, which semicolons separate, name the nodes of one cluster."""
         brokers = list(map(cls.parse, urls))
         if any((other.prefix, other.options) != (brokers[0].prefix, brokers[0].options) for other in brokers):

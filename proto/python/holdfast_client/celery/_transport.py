@@ -74,7 +74,7 @@ def _temporary_queue(expires: float | None, message_ttl: float | None) -> QueueA
 
 @dataclass(eq=False)
 class Consumer:
-    channel: "Channel"
+    channel: Channel
     queue: str
     feed: Feed
     no_ack: bool
@@ -108,7 +108,7 @@ class Channel(virtual.Channel):
     worker_queues: frozenset[str] = frozenset()
     """The queues with which this worker started."""
 
-    def __init__(self, connection: "Transport", **options: Any) -> None:
+    def __init__(self, connection: Transport, **options: Any) -> None:
         super().__init__(connection, **options)
         if self.priority_order not in ("rabbitmq", "redis"):
             raise ValueError(f"priority_order is 'rabbitmq' or 'redis', not {self.priority_order!r}")
@@ -462,7 +462,7 @@ class Transport(virtual.Transport):
     def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:
         return uri if include_password else mask_login(uri, mask)
 
-    def establish_connection(self) -> "Transport":
+    def establish_connection(self) -> Transport:
         self.broker, self._pid = Broker.merge(self.client.alt or [self.client.hostname or ""]), os.getpid()
         given = self.client.transport_options
         honoured = {*KOMBU_OPTIONS, "priority_order"}

@@ -7,15 +7,13 @@ Celery fails a task that cannot send its successor or store its result, and acks
 import logging
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from celery._state import _task_stack
 from kombu.exceptions import OperationalError
 
 from .._error import HoldfastError
 from .._room import NO_ROOM, OUTAGE
-
-T = TypeVar("T")
 
 AWAITED = OUTAGE + NO_ROOM
 
@@ -33,7 +31,7 @@ def is_awaited(error: BaseException) -> bool:
     return isinstance(error.__cause__ if isinstance(error, OperationalError) else error, AWAITED)
 
 
-def retry_in_task(call: Callable[[], T]) -> T:
+def retry_in_task[T](call: Callable[[], T]) -> T:
     """In a running task, repeat the call for as long as it fails with an awaited error."""
     while True:
         try:

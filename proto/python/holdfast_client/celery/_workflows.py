@@ -4,15 +4,13 @@
 import uuid
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from .._results import ResultStore
 from ._chords import is_chord_check, run_check
 from ._envelope import CHORD_CHECK, DEDUP_ID
 from ._transport import Channel, Transport, is_broker_of
 from ._waiting import retry_in_task, running_task
-
-T = TypeVar("T")
 
 # The check is a step of Celery itself, so settings for all tasks must not slow it down or end it.
 CHECK_SETTINGS = {
@@ -44,7 +42,7 @@ def _protect_check(app: Any, check: Any) -> None:
         check.run = partial(run_check, check, check.run)
 
 
-def _send(send: Callable[..., T], producer: Any, name: str, message: Any, **options: Any) -> T:
+def _send[T](send: Callable[..., T], producer: Any, name: str, message: Any, **options: Any) -> T:
     call = partial(send, producer, name, message, **options)
     if not (task := running_task()) or not isinstance(producer.connection.transport, Transport):
         return call()
