@@ -17,6 +17,7 @@ import signal
 import socket
 import sys
 import threading
+import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from multiprocessing.connection import Connection
@@ -38,7 +39,10 @@ def _socket_pair() -> tuple[socket.socket, socket.socket]:
 
 
 def _fork(main: Callable[[], None]) -> int:
-    if pid := os.fork():
+    # Python warns about the client's own thread, which a child does not need. As an error, that would lose the child.
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        pid = os.fork()
+    if pid:
         return pid
     try:
         os.setsid()
@@ -155,6 +159,12 @@ class Server:
             for pid in self._watches:
                 _kill(pid)
             self._reap(0)
+            self._close()
+
+    def _close(self) -> None:
+        signal.set_wakeup_fd(-1)
+        for own in self._control, self._wakeups, self._waker, *self._watches.values():
+            own.close()
 
     def _accept(self) -> bool:
         """Fork a child. False if the parent has closed the server."""
@@ -191,10 +201,9 @@ class Server:
             ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
         if os.getppid() != self._pid:
             return
-        signal.set_wakeup_fd(-1)
+        self._close()
         self._sigchld.remove()
-        for inherited in watch, self._control, self._wakeups, self._waker, *self._watches.values():
-            inherited.close()
+        watch.close()
         for number in STOP_SIGNALS:
             Override(number, lambda: None)  # the parent decides when a handler stops
         signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)

@@ -8,7 +8,7 @@ import sys
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from typing import Literal, NewType, NotRequired, TypedDict
+from typing import Literal, NewType, NotRequired, ReadOnly, TypedDict
 from uuid import UUID, uuid4
 
 import holdfast_client
@@ -49,6 +49,7 @@ class Address(TypedDict):
     city: str
     floor: NotRequired[int]
     door: "NotRequired[int]"  # as with `from __future__ import annotations`
+    note: "ReadOnly[NotRequired[str]]"
 
 
 @dataclass
@@ -63,6 +64,7 @@ class Brand:
     country: str
 
 
+type Tree = int | list[Tree]
 OrderId = NewType("OrderId", int)
 VALUES = [
     (Colour, Colour.RED, "blue"),
@@ -71,6 +73,7 @@ VALUES = [
     (Category | Brand, Brand("a", "fr"), {}),
     (datetime | date, date(2027, 1, 2), 5),
     (OrderId, 2**70, True),
+    (Tree, [1, [2]], [["3"]]),
     (float, 0.5, float("nan")),
     (datetime, datetime(2027, 1, 2, 3, tzinfo=UTC), "soon"),
     (date | None, date(2027, 1, 2), 5),
@@ -100,6 +103,35 @@ def test_python_types_arrive_as_they_were_sent(holdfast):
     results = [job.result() for job in sent]
     assert [(type(each), each) for each in results] == [(type(value), value) for _, value, _ in VALUES]
     jobs.close()
+
+
+def test_an_annotation_may_name_a_class_that_is_defined_later(holdfast):
+    jobs = holdfast_client.Jobs()
+
+    @jobs.kind()
+    def weigh(parcel: Parcel) -> int:
+        return parcel.grams
+
+    @dataclass
+    class Parcel:
+        grams: int
+
+    sent = weigh.send(Parcel(5))
+    holdfast.drain_jobs(jobs)
+    assert sent.result() == 5
+    jobs.close()
+
+
+def test_a_typed_dict_whose_extra_items_would_be_dropped_is_rejected():
+    class Counts(TypedDict, extra_items=int):
+        total: int
+
+    @holdfast_client.Jobs().kind()
+    def count(counts: Counts):
+        pass
+
+    with pytest.raises(TypeError, match="extra_items"):
+        count.job({"total": 1, "more": 2})
 
 
 def test_a_decorator_without_parentheses_is_explained():

@@ -83,8 +83,7 @@ def test_the_time_limit_kills_the_child_and_its_programs(jobs, run):
 
 def test_the_time_limit_charges_no_child_that_waits_for_room(jobs, run):
     jobs.send("job")
-    program = run(
-        """
+    program = run("""
 full = client.queue("full")
 full.create(max_messages=1)
 full.send("ballast")
@@ -92,8 +91,7 @@ def handle(message):
     print("run", message.deliveries, message.failures)
     full.send("next")
 jobs.work(handle, processes=1, give_up_after=5)
-"""
-    )
+""")
     assert program.await_line("run 2").strip() == "0"
 
 
@@ -120,8 +118,7 @@ def test_a_process_that_dies_while_idle_fails_no_message(jobs, run, victim):
 def test_progress_results_and_cancels_cross_processes(jobs, run):
     jobs.set(keep_finished=3600, lease=3600)
     long, short = jobs.send("long").id, jobs.send("short").id
-    program = run(
-        """
+    program = run("""
         def handle(message):
             if message.text() == "long":
                 message.set_progress("halfway")
@@ -129,8 +126,7 @@ def test_progress_results_and_cancels_cross_processes(jobs, run):
                 print("cause", message.cancel_cause)
             message.set_result(json=[42])
         jobs.work(handle, processes=1)
-        """
-    )
+        """)
     until(lambda: jobs.status(id=long).progress == "halfway")
     jobs.cancel(id=long, revoke=True)
     assert program.await_line("cause") == "cancelled"
@@ -141,8 +137,7 @@ def test_closures_verdicts_and_message_methods(holdfast, jobs, run):
     other = holdfast.client.queue("other")
     other.create()
     jobs.send_batch(hf.Outgoing(body, group="g") for body in ("extend", "finish", "send", "ack", "reject", "later"))
-    program = run(
-        """
+    program = run("""
         def later(message):
             raise holdfast.Later(3600)
         actions = {
@@ -155,8 +150,7 @@ def test_closures_verdicts_and_message_methods(holdfast, jobs, run):
         }
         with jobs.worker(lambda message: actions[message.text()](message), processes=2, ahead=4):
             input()
-        """
-    )
+        """)
     await_stats(jobs, acked_total=4, parked=1, scheduled=1)
     program.resume()
     program.ends()
@@ -166,14 +160,12 @@ def test_closures_verdicts_and_message_methods(holdfast, jobs, run):
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_to_all_processes_stops_gracefully(jobs, run, number):
     jobs.send_batch(["x", "prefetched"])
-    program = run(
-        """
+    program = run("""
         def handle(message):
             print("began", os.getpid(), os.getppid())
             input()
         client.serve(jobs.consumer(handle, processes=1, ahead=1))
-        """
-    )
+        """)
     pids = program.await_line("began").split()
     await_stats(jobs, leased=2)
     os.killpg(program.process.pid, number)
@@ -188,16 +180,14 @@ def test_a_signal_to_all_processes_stops_gracefully(jobs, run, number):
 
 def test_a_stop_cancels_and_then_kills(jobs, run):
     jobs.send_batch(["polite", "deaf"])
-    program = run(
-        """
+    program = run("""
         def handle(message):
             os.write(1, message.body + b"\\n")
             if message.text() == "deaf":
                 time.sleep(600)
             print("cancelled", message.cancelled.wait())
         jobs.work(handle, processes=2, grace=0)
-        """
-    )
+        """)
     program.await_line("polite"), program.await_line("deaf")
     program.process.terminate()
     assert "cancelled True" in program.ends()
@@ -208,8 +198,7 @@ def test_spans_of_children_are_exported(holdfast, jobs, run):
     trace = "ab" * 16
     for body in "ok", "_exit":
         jobs.send(body, attributes={"traceparent": f"00-{trace}-{'cd' * 8}-01"})
-    program = run(
-        """
+    program = run("""
         from holdfast_client.otel import Tracing
         from opentelemetry.sdk.trace import TracerProvider, export
         line = lambda span: f"{span.name} {span.context.trace_id:x} {span.attributes.get('error.type')}\\n"
@@ -221,8 +210,7 @@ def test_spans_of_children_are_exported(holdfast, jobs, run):
             both.wait()
             jobs.send("x", delay=3600) if message.text() == "ok" else os._exit(3)
         jobs.work(handle, processes=2)
-        """
-    )
+        """)
     await_stats(jobs, acked_total=1, failed=1)
     program.process.terminate()
     expected = [f"process jobs {trace} None", f"process jobs {trace} ProcessDied", f"send jobs {trace} None"]
@@ -239,8 +227,7 @@ def test_a_pipeline_drains_a_full_budget(holdfast, jobs, run):
     with hf.Client(timeout=1) as impatient:
         until(lambda: is_rejected(impatient.queue("jobs")))
     count = jobs.stats().ready
-    run(
-        """
+    run("""
         client.serve(
             jobs.consumer(lambda message: client.queue("second").send(message.body), processes=2),
             client.queue("second").consumer(
@@ -248,8 +235,7 @@ def test_a_pipeline_drains_a_full_budget(holdfast, jobs, run):
             ),
             client.queue("third").consumer(id, processes=1),
         )
-        """
-    )
+        """)
     for stage in jobs, second, third:
         await_stats(stage, acked_total=count, failed=0)
 
@@ -260,3 +246,17 @@ def is_rejected(queue):
     except hf.HoldfastError as error:
         return isinstance(error, hf.QueueFull)
     return False
+
+
+def test_a_worker_starts_where_warnings_are_errors(jobs, run):
+    """Python warns about a fork beside other threads, and the client has one."""
+    source = """
+jobs.send("x")
+with jobs.worker(lambda message: None, processes=1):
+    input()
+"""
+    program = run(source, PYTHONWARNINGS="error")
+    await_stats(jobs, acked_total=1)
+    program.resume()
+    program.ends()
+    assert program.log == ""

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
-from types import NoneType, UnionType
+from types import NoneType
 from typing import Any, Literal
 from uuid import UUID
 
@@ -131,12 +131,13 @@ def _pydantic(model: Any, value: Any) -> object:
 
 def _required_keys(kind: Any) -> set[str]:
     """Those of a TypedDict. Its own list is wrong if its annotations are strings."""
-    marks = {name: typing.get_origin(hint) for name, hint in typing.get_type_hints(kind, include_extras=True).items()}
-    return {
-        name
-        for name, mark in marks.items()
-        if mark is typing.Required or mark is not typing.NotRequired and name in kind.__required_keys__
-    }
+    required = set()
+    for name, hint in typing.get_type_hints(kind, include_extras=True).items():
+        while (mark := typing.get_origin(hint)) in (typing.ReadOnly, typing.Annotated):
+            hint = typing.get_args(hint)[0]
+        if mark is typing.Required or mark is not typing.NotRequired and name in kind.__required_keys__:
+            required.add(name)
+    return required
 
 
 class Fields:
@@ -182,7 +183,7 @@ class Decoders:
             return lambda value: _converted(kind, FROM_TEXT[kind], _exactly(str, value))
         if kind is Literal:
             return partial(_one_of, parameters)
-        if kind in (typing.Union, UnionType):
+        if kind is typing.Union:
             return partial(_best_match, [self.of(parameter) for parameter in parameters])
         if kind is tuple and parameters and parameters[-1] is not ...:
             return partial(_tuple, [self.of(parameter) for parameter in parameters])
@@ -196,9 +197,10 @@ class Decoders:
             return partial(_pydantic, kind)
         if dataclasses.is_dataclass(kind) or typing.is_typeddict(kind):
             return self._records.get(kind) or self._record(kind)
-        for name in "__supertype__", "__value__":  # a NewType, and an alias of the `type` statement
-            if hasattr(kind, name):
-                return self.of(getattr(kind, name))
+        if isinstance(kind, typing.NewType):
+            return self.of(kind.__supertype__)
+        if hasattr(kind, "__value__"):  # an alias of the `type` statement
+            return self._records.get(kind) or self._alias(kind)
         raise TypeError(f"JSON cannot hold the type {getattr(kind, '__name__', kind)}")
 
     @staticmethod
@@ -209,9 +211,16 @@ class Decoders:
         key, item = partial(_converted, int, int) if key_hint is int else self.of(key_hint), self.of(value_hint)
         return lambda value: {key(name): _at(name, item, each) for name, each in _exactly(dict, value).items()}
 
+    def _alias(self, kind: Any) -> Decoder:
+        self._records[kind] = lambda value: decoder(value)
+        decoder = self.of(kind.__value__)
+        return decoder
+
     def _record(self, kind: Any) -> Decoder:
         hints = typing.get_type_hints(kind)
         if typing.is_typeddict(kind):
+            if kind.__extra_items__ not in (typing.NoExtraItems, typing.Never):
+                raise TypeError(f"the extra_items of {kind.__name__} would be dropped; use a dict instead")
             fields = Fields(_required_keys(kind))
         else:
             own = [field for field in dataclasses.fields(kind) if field.init]

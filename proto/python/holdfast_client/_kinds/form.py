@@ -2,6 +2,7 @@
 
 import inspect
 import typing
+from annotationlib import Format
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import Any
@@ -15,7 +16,8 @@ class Form:
     """The body is an object with the arguments by name. Annotations are read late, because they may look ahead."""
 
     def __init__(self, name: str, function: Callable[..., object]) -> None:
-        self._name, self._function, self._signature = name, function, inspect.signature(function)
+        self._name, self._function = name, function
+        self._signature = inspect.signature(function, annotation_format=Format.FORWARDREF)
         for parameter in self._signature.parameters.values():
             if parameter.kind not in NAMED:
                 raise TypeError(f"each argument of the kind {name} needs a name of its own, but it takes {parameter}")
