@@ -24,7 +24,7 @@ RESUME_WAIT = 0.005  # seconds for which a call waits for other callers to resum
 class Handover:
     """Requests for whose outcomes one caller waits. `resuming` is shared by all callers of the engine."""
 
-    def __init__(self, requests: list[Request], engine: Engine, mailbox: Mailbox, resuming: set["Handover"]) -> None:
+    def __init__(self, requests: list[Request], engine: Engine, mailbox: Mailbox, resuming: set[Handover]) -> None:
         self._requests, self._engine, self._mailbox = requests, engine, mailbox
         for_greenlets = patched("socket")
         self._finished: Inbox[list[Outcome]] = inbox(for_greenlets)
@@ -36,7 +36,11 @@ class Handover:
 
     def submit(self) -> None:
         """Queue the requests. `wait` wakes the engine for them, so that no lock is held during that system call."""
-        self._mailbox.put(self._start)
+        self._mailbox.put(self.start)
+
+    @property
+    def finished(self) -> bool:
+        return not self._open
 
     def wait(self, limit: float) -> list[Outcome]:
         if self._resuming:
@@ -63,9 +67,9 @@ class Handover:
             self._mailbox.wake()
         return outcomes
 
-    # The remaining methods run on the engine's thread.
+    # The remaining methods run on the engine's thread, or on that of a caller who has borrowed the engine.
 
-    def _start(self) -> None:
+    def start(self) -> None:
         for index, request in enumerate(self._requests):
             self._started.append(self._engine.start(request, partial(self._done, index)))
 

@@ -3,6 +3,7 @@
 import asyncio
 import ipaddress
 import os
+import socket
 import ssl
 import weakref
 from collections import deque
@@ -14,6 +15,7 @@ from ._core.link import Link
 from ._error import HoldfastError
 from ._names import connect
 from ._settings import Settings, split_address
+from ._tls import Tls
 from .errors import AuthFailed, IoError, ProtocolError
 
 READ_BYTES = 128 << 10
@@ -29,11 +31,22 @@ def _translate(error: BaseException | None) -> HoldfastError:
     return ProtocolError(f"the TLS handshake failed; does the node use TLS? {error.reason}")
 
 
+def _is_from_python_code(error: BaseException) -> bool:
+    """Whether an error that was caught around a system call comes from a signal handler."""
+    return bool(error.__traceback__ and error.__traceback__.tb_next)
+
+
 class Connection(asyncio.BufferedProtocol):
-    def __init__(self, host: "LoopHost", link: Link) -> None:
+    stream: socket.socket
+
+    def __init__(self, host: LoopHost, link: Link) -> None:
         self.private = False
         self.transport: asyncio.Transport | None = None
-        self._host, self._link = host, link
+        self.unsent: bytes | None = None
+        """The output, while it is held back from the transport."""
+        self.link = link
+        self._host = host
+        self._tls: Tls | None = None
         self._buffer = memoryview(bytearray(READ_BYTES))  # asyncio would allocate 256 KiB for each read
         self.dialing = host.loop.create_task(self._dial())
         self.dialing.add_done_callback(self._dialed)
@@ -41,13 +54,13 @@ class Connection(asyncio.BufferedProtocol):
     async def _dial(self) -> None:
         settings = self._host.settings
         try:
-            name, port = split_address(self._link.address)
-            server_name = settings.tls_server_name or name if settings.tls else None
-            tls = settings.tls() if settings.tls else None
-            stream = await connect(name, port)
-            await self._host.loop.create_connection(lambda: self, sock=stream, ssl=tls, server_hostname=server_name)
+            name, port = split_address(self.link.address)
+            if settings.tls:
+                self._tls = Tls(settings.tls(), settings.tls_server_name or name)
+            self.stream = await connect(name, port)
+            await self._host.loop.create_connection(lambda: self, sock=self.stream)
         except (OSError, ValueError, RuntimeError) as error:
-            self._link.fail(_translate(error))
+            self.link.fail(_translate(error))
 
     def _dialed(self, _: object) -> None:
         if self.transport is None:
@@ -56,27 +69,97 @@ class Connection(asyncio.BufferedProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
         peer = transport.get_extra_info("peername")
-        self.private = bool(self._host.settings.tls or peer and ipaddress.ip_address(peer[0]).is_loopback)
-        self._link.connected()
+        self.private = bool(self._tls or peer and ipaddress.ip_address(peer[0]).is_loopback)
+        if self._tls:
+            self._decrypt(self._tls, b"")
+        else:
+            self.link.connected()
 
     def get_buffer(self, sizehint: int) -> memoryview:
         return self._buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        self._link.received(bytes(self._buffer[:nbytes]))
+        if self._tls:
+            self._decrypt(self._tls, bytes(self._buffer[:nbytes]))
+        else:
+            self.link.received(bytes(self._buffer[:nbytes]))
+
+    def _decrypt(self, tls: Tls, data: bytes) -> None:
+        was_established, failure, records = tls.established, None, []
+        try:
+            tls.feed(data)
+            while tls.established and (record := tls.read()):
+                records.append(record)
+        except ssl.SSLError as error:
+            failure = error
+        self._send(tls.output())
+        if tls.established and not was_established:
+            self.link.connected()
+        if records:
+            self.link.received(b"".join(records))
+        if failure:
+            self.link.fail(_translate(failure))
 
     def connection_lost(self, error: Exception | None) -> None:
         self._host.connections.discard(self)
-        self._link.fail(_translate(error))
+        self.link.fail(_translate(error))
 
     def write(self, data: bytes) -> None:
-        if self.transport and not self.transport.is_closing():
+        if self._tls:
+            try:
+                self._tls.write(data)
+            except ssl.SSLError as error:
+                return self.link.fail(_translate(error))
+            data = self._tls.output()
+        self._send(data)
+
+    def _send(self, data: bytes) -> None:
+        if self.unsent is not None:
+            self.unsent += data
+        elif data and self.transport and not self.transport.is_closing():
             self.transport.write(data)
 
     def close(self) -> None:
         self.dialing.cancel()
         if self.transport:
             self.transport.abort()
+
+    # The remaining methods serve a `Loan`. They avoid the transport, which would swallow a signal handler's exception.
+
+    def hold_output(self) -> bool:
+        """Collect the output in `unsent`. Returns False if the transport still has some, or is closing."""
+        if self.transport is None or self.transport.is_closing() or self.transport.get_write_buffer_size():
+            return False
+        self.unsent = b""
+        return True
+
+    def release_output(self) -> None:
+        data, self.unsent = self.unsent, None
+        self._send(data or b"")
+
+    def send_unsent(self) -> None:
+        """Write what the socket takes at once. After an error, the transport meets it again."""
+        if self.unsent and self.link.open:
+            try:
+                self.unsent = self.unsent[self.stream.send(self.unsent) :]
+            except OSError as error:
+                if _is_from_python_code(error):
+                    raise
+
+    def receive(self) -> None:
+        """Read once, without waiting."""
+        try:
+            count = self.stream.recv_into(self._buffer)
+        except OSError as error:
+            if _is_from_python_code(error):
+                raise
+            if not isinstance(error, BlockingIOError):
+                self.link.fail(_translate(error))
+            return
+        if count:
+            self.buffer_updated(count)
+        else:
+            self.link.fail(_translate(None))
 
 
 class LoopHost:
@@ -108,6 +191,14 @@ class LoopHost:
         self.connections.add(connection)
         return connection
 
+    def discard(self) -> None:
+        """Close the connections and stop the loop, without a word to the core."""
+        self.mailbox.clear()
+        for connection in self.connections:
+            connection.link.open = False
+            connection.close()
+        self.loop.stop()
+
     async def wait_closed(self) -> None:
         """Let the loop release the sockets of the connections that were closed."""
         await asyncio.gather(*(connection.dialing for connection in self.connections), return_exceptions=True)
@@ -132,6 +223,20 @@ class Mailbox:
         """Like `post`, but the function waits for the next `post` or `wake`."""
         self._functions.append(function)
 
+    def put_first(self, function: Callable[[], object]) -> None:
+        self._functions.appendleft(function)
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._functions
+
+    def has_only(self, function: Callable[[], object]) -> bool:
+        return list(self._functions) == [function]
+
+    def clear(self) -> None:
+        self._functions.clear()
+        self._batch.clear()
+
     def wake(self) -> None:
         if self._functions and not self._awake:
             try:
@@ -149,6 +254,16 @@ class Mailbox:
             self._batch.append(function)
         else:
             self._loop.call_soon(function)
+
+    def run(self, function: Callable[[], object]) -> None:
+        """In place of the loop's thread: run a function and what it defers. Exceptions pass."""
+        self._batch.append(function)
+        while self._batch:
+            self._batch[0]()
+            self._batch.popleft()
+
+    def run_first(self) -> None:
+        self.run(self._functions.popleft())
 
     def drain(self) -> None:
         self._awake = False

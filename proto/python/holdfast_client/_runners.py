@@ -2,18 +2,22 @@
 
 import asyncio
 import atexit
+import math
 import os
 import select
 import selectors
 import sys
 import threading
 import weakref
+from collections.abc import Callable, Iterable
 from functools import partial
+from typing import cast
 
-from ._core.call import Outcome, Request
+from ._core.call import LONG_POLLS, Outcome, Request
 from ._core.engine import Engine
 from ._handover import Handover
 from ._io import LoopHost
+from ._loan import PAUSE_CALLS, Loan
 from ._reserve import note_handler
 from ._settings import Redirection, Settings
 from ._spec import Limit
@@ -24,13 +28,21 @@ ENGINE_SLACK = 2.0  # seconds beyond its time limit for which a caller waits for
 CLOSE_WAIT = 5.0
 
 
-def _selector() -> selectors.BaseSelector:
-    """Not epoll or kqueue, whose state a forked child would share, and not gevent's poll."""
+def _selector(offer: Callable[[Iterable[int], float], bool]) -> selectors.BaseSelector:
+    """Not epoll or kqueue, whose state a forked child would share, and not gevent's poll.
+
+    `offer` may take the place of a wait that has a time limit.
+    """
     if not hasattr(select, "poll"):
         return selectors.SelectSelector()
 
     class Selector(selectors.PollSelector):
         _selector_cls = staticmethod(original("select", "poll"))
+
+        def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+            if timeout and offer(cast(Iterable[int], self.get_map()), timeout):
+                timeout = 0
+            return super().select(timeout)
 
     return Selector()
 
@@ -40,10 +52,12 @@ class EngineThread:
 
     def __init__(self, settings: Settings) -> None:
         self.redirection = settings.redirection()
-        self.loop = asyncio.SelectorEventLoop(_selector())
+        self.loop = asyncio.SelectorEventLoop(_selector(self._offer))
+        self.loop.set_debug(False)  # That mode rejects the calls of a borrower.
         self.host = LoopHost(self.loop, settings.redirected(self.redirection))
         self.engine = Engine(self.host, self.host.settings)
         self.mailbox = self.host.mailbox
+        self.loan = Loan(self.host, self.engine)
         self.resuming: set[Handover] = set()
         """The callers that have their outcomes, but have not run since."""
         self._join: Join | None = None
@@ -56,7 +70,7 @@ class EngineThread:
         try:
             self._join = start_thread(self._run, "holdfast-io")
         except RuntimeError:
-            self.loop.close()
+            self._release()
             raise
         _threads.add(self)
 
@@ -72,16 +86,29 @@ class EngineThread:
         self._run()
         return outcomes[0]
 
+    def _offer(self, descriptors: Iterable[int], seconds: float) -> bool:
+        waited = self.loan.offer(descriptors, seconds)
+        if waited and self.loan.broken:
+            self.host.discard()
+        return waited
+
     def _run(self) -> None:
         self.loop.run_forever()
         self.loop.run_until_complete(self.host.wait_closed())
-        self.loop.close()
+        self._release()
 
-    def close(self, abort: bool = False) -> None:
-        if not self.host.inherited:
+    def _release(self) -> None:
+        self.loop.close()
+        self.loan.close()
+
+    def close(self, abort: bool = False, wait: bool = True) -> None:
+        if self.host.inherited:
+            return
+        if not self.loan.broken:  # A broken engine ends by itself.
             self.mailbox.post(partial(self.engine.abort if abort else self.engine.close, self.loop.stop))
-            if self._join and not self.is_current:  # the garbage collector may call this on any thread
-                self._join(CLOSE_WAIT)
+        # The garbage collector or a signal handler may call this in the middle of the engine's work.
+        if wait and self._join and not (self.is_current or self.loan.is_interrupted_here):
+            self._join(CLOSE_WAIT)
 
 
 _threads: weakref.WeakSet[EngineThread] = weakref.WeakSet()
@@ -103,6 +130,7 @@ class ThreadRunner:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._thread: EngineThread | None = None
+        self._replaced: set[EngineThread] = set()  # Each only finishes the call of its borrower.
         self._finalizer: weakref.finalize[[], ThreadRunner]  # closes the engine of a client that is collected
         self._locks: dict[int, threading.RLock] = {}  # by process, since a child may inherit a held lock
         self._closed = False
@@ -111,23 +139,37 @@ class ThreadRunner:
         return self._locks.get(os.getpid()) or self._locks.setdefault(os.getpid(), threading.RLock())
 
     def _is_stale(self, thread: EngineThread) -> bool:
-        return thread.host.inherited or thread.redirection is not self.settings.redirection()
+        return thread.host.inherited or thread.loan.broken or thread.redirection is not self.settings.redirection()
 
     def thread(self) -> EngineThread:
+        """The engine for a worker. It stays on its own thread from now on."""
         with self._lock():
-            if self._closed:
-                raise Closed("the client is closed")
-            thread = self._thread
-            if thread and self._is_stale(thread):
-                self._finalizer.detach()
-                thread.close(abort=True)
-                thread = self._thread = None
-            if thread is None:
-                thread = EngineThread(self.settings)
-                thread.start()
-                self._thread, self._finalizer = thread, weakref.finalize(self, thread.close)
-                self._finalizer.atexit = False
-            return thread
+            return self._share(self._current_thread(), math.inf)
+
+    def _share(self, thread: EngineThread, calls: float) -> EngineThread:
+        """Pause the lending of the current engine, or else of a new one."""
+        if not thread.loan.pause(calls):
+            self._finalizer.detach()
+            self._replaced.add(thread)
+            self._thread = None
+            thread = self._current_thread()
+            thread.loan.pause(calls)
+        return thread
+
+    def _current_thread(self) -> EngineThread:
+        if self._closed:
+            raise Closed("the client is closed")
+        thread = self._thread
+        if thread and self._is_stale(thread):
+            self._finalizer.detach()
+            thread.close(abort=True)
+            thread = self._thread = None
+        if thread is None:
+            thread = EngineThread(self.settings)
+            thread.start()
+            self._thread, self._finalizer = thread, weakref.finalize(self, thread.close)
+            self._finalizer.atexit = False
+        return thread
 
     def call(self, request: Request) -> Outcome:
         note_handler(request)
@@ -140,28 +182,43 @@ class ThreadRunner:
 
     def _call(self, requests: list[Request]) -> list[Outcome]:
         limit = self.settings.timeout + requests[0].wait() + ENGINE_SLACK
-        handover = None
+        thread, handover, is_alone = None, None, False
         try:
             with self._lock():  # so that the calls reach the engine before a close does
                 if thread := self._thread_for_call():
                     handover = Handover(requests, thread.engine, thread.mailbox, thread.resuming)
+                    thread.loan.enter(handover)
+                    is_alone = thread.loan.lends
                     handover.submit()
-            if handover:
+            if thread and handover:
+                if is_alone and LONG_POLLS.isdisjoint(request.op for request in requests):
+                    thread.loan.borrow(handover)
                 return handover.wait(limit)
         except BaseException:  # also KeyboardInterrupt
             if handover:
                 handover.abandon()
             raise
+        finally:
+            if thread and handover:
+                thread.loan.callers.discard(handover)
+                if is_alone and not thread.loan.lends:
+                    self._close_if_replaced(thread)
         return [EngineThread(self.settings).call_once(request) for request in requests]
+
+    def _close_if_replaced(self, thread: EngineThread) -> None:
+        with self._lock():
+            if thread in self._replaced:
+                self._replaced.remove(thread)
+                thread.close(wait=False)
 
     def _thread_for_call(self) -> EngineThread | None:
         """None if the interpreter is exiting, or cannot start a thread."""
         if _exiting and not self._closed:
             return None
-        thread = self._thread
         try:
-            if thread is None or self._is_stale(thread):
-                thread = self.thread()
+            thread = self._current_thread()
+            if thread.loan.callers:
+                thread = self._share(thread, PAUSE_CALLS)
         except RuntimeError:
             return None
         if thread.is_current:
@@ -176,8 +233,11 @@ class ThreadRunner:
     def close(self) -> None:
         with self._lock():
             thread, self._thread, self._closed = self._thread, None, True
+            replaced, self._replaced = self._replaced, set()
         if thread:
             self._finalizer.detach()
+            thread.close()
+        for thread in replaced:
             thread.close()
 
 

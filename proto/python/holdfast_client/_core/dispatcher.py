@@ -5,6 +5,7 @@ from functools import partial
 
 from .._error import HoldfastError
 from .._settings import Settings
+from .._signals import raised_by_a_signal_handler
 from .._spec import Field, Op, may_repeat
 from ..errors import Closed, InvalidArgument, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome, Unsupported
 from .call import LONG_POLLS, Call, Outcome, Reply, Request, backoff
@@ -30,6 +31,10 @@ class Dispatcher:
         self._stalled = 0.0
         self._rewriting = False
         self._asking_level: Link | None = None  # No call is written to it meanwhile, so none overtakes another.
+
+    @property
+    def idle(self) -> bool:
+        return not self._calls
 
     def now(self) -> float:
         """The clock of deadlines. It omits the time in which this process stood still."""
@@ -132,6 +137,8 @@ class Dispatcher:
         except HoldfastError as error:
             self._end(call, error)
         except (TypeError, ValueError, OverflowError) as error:
+            if raised_by_a_signal_handler(error):
+                raise
             self._end(call, InvalidArgument(f"cannot encode the request: {error}"))
 
     def _ask_level(self, call: Call, link: Link) -> None:

@@ -1,4 +1,4 @@
-"""What the core needs from its surroundings. All calls in both directions happen on one thread."""
+"""What the core needs from its surroundings. All calls in both directions happen on one thread at a time."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from .._error import HoldfastError, rejection
 from .._levels import LEVEL_NEEDED
+from .._signals import raised_by_a_signal_handler
 from .._spec import Field, Limit, Op
 from .._values import pack, unpack
 from ..errors import AuthFailed, Closed, NotLeader, ProtocolError, TooLarge
@@ -109,6 +110,8 @@ class Link:
                 outcome = rejection(status, fields) if status else Reply(fields, cluster_ms)
                 more = not status and Field.MORE in fields
             except (ValueError, TypeError, AttributeError, OverflowError) as error:
+                if raised_by_a_signal_handler(error):
+                    raise
                 return self.fail(ProtocolError(f"cannot decode a reply: {error!r}"))
             del buffer[:end]
             if request_id == 0 and isinstance(outcome, HoldfastError):
