@@ -1,6 +1,7 @@
 """A lone caller uses the socket itself, and a signal handler may run at any point of such a call."""
 
 import pytest
+from test_tls import cluster
 
 # Without ticks, an offer lasts until it is recalled, so the speed of the machine decides nothing.
 BORROWING = """
@@ -98,6 +99,22 @@ with jobs.worker(lambda message: None):
 print(*set(readers))
 """
     assert run(BORROWING + source).ends() == ["MainThread", "holdfast-io"]
+
+
+def test_a_lone_caller_reads_its_replies_with_tls(tmp_path, monkeypatch, run):
+    source = """
+dispatcher.TICK = 0.025  # The search for the leader needs ticks.
+jobs.send("first")
+until(lambda: not client._runner._thread.engine.dispatcher._timer)
+dispatcher.TICK = _loan.TICK
+offered(client).send("x")
+print(*set(readers))
+body = os.urandom(200_000)  # many records
+jobs.send(body)
+print(jobs.receive(max=4)[-1].body == body)
+"""
+    with cluster(tmp_path, monkeypatch):
+        assert run(BORROWING + source).ends() == ["MainThread", "True"]
 
 
 def test_lending_pauses_after_calls_have_overlapped(jobs, run):
