@@ -2,7 +2,7 @@ package holdfast
 
 import (
 	"context"
-	"math/rand"
+	"math/rand/v2"
 	"time"
 )
 
@@ -13,7 +13,7 @@ type backoff struct{ span time.Duration }
 // deadline, because its response might come too late to tell what happened.
 func (b *backoff) wait(ctx context.Context, err error, timeout time.Duration) bool {
 	b.span = min(max(2*b.span, time.Second), time.Minute)
-	pause := time.Duration(rand.Int63n(int64(b.span)))
+	pause := rand.N(b.span)
 	var advised time.Duration
 	if rejection := asError(err); rejection != nil {
 		advised = rejection.RetryAfter

@@ -155,7 +155,7 @@ func waitOf(request wire.Request) *time.Duration {
 		return &r.Wait
 	case *wire.JobWaitRequest:
 		if r.Wait == nil {
-			return wire.Ptr(defaultJobWait)
+			return new(defaultJobWait)
 		}
 		return r.Wait
 	}
@@ -166,12 +166,12 @@ func shortenWait(request wire.Request, elapsed time.Duration) {
 	switch r := request.(type) {
 	case *wire.ReceiveRequest:
 		if r.Wait != nil {
-			r.Wait = wire.Ptr(max(*r.Wait-elapsed, 0)) // the old value belongs to the caller
+			r.Wait = new(max(*r.Wait-elapsed, 0)) // the old value belongs to the caller
 		}
 	case *wire.TopicCheckRequest:
 		r.Wait = max(r.Wait-elapsed, 0)
 	case *wire.JobWaitRequest:
-		r.Wait = wire.Ptr(max(*waitOf(r)-elapsed, 0))
+		r.Wait = new(max(*waitOf(r)-elapsed, 0))
 	}
 }
 

@@ -108,7 +108,7 @@ func TestAnInvalidMessageDoesNotFailItsNeighbours(t *testing.T) {
 	}
 	var batch []holdfast.Outgoing
 	var senders sync.WaitGroup
-	for i := 0; i < 60; i++ {
+	for i := range 60 {
 		batch = append(batch, holdfast.NewOutgoing(nil, options[i%3]))
 		senders.Add(1)
 		go func(i int) {

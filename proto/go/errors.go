@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"holdfast.example/proto/go/wire"
@@ -76,23 +77,13 @@ func unknownOutcome(reason error) *Error {
 }
 
 func asError(err error) *Error {
-	if err == nil {
-		return nil
-	}
-	var found *Error
-	errors.As(err, &found)
+	found, _ := errors.AsType[*Error](err)
 	return found
 }
 
 func hasStatus(err error, statuses ...wire.Status) bool {
-	if found := asError(err); found != nil {
-		for _, status := range statuses {
-			if found.Status == status {
-				return true
-			}
-		}
-	}
-	return false
+	found := asError(err)
+	return found != nil && slices.Contains(statuses, found.Status)
 }
 
 // jobWasCancelled reports whether a settle was rejected because a cancel has removed its message.

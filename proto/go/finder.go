@@ -148,12 +148,10 @@ func (f *finder) adopt(c *conn, status *wire.NodeStatusReply) {
 	f.current = c
 	c.noteLevel(status)
 	f.setMembers(status)
-	f.running.Add(1)
-	go func() {
-		defer f.running.Done()
+	f.running.Go(func() {
 		defer c.closeAndWait()
 		f.watch(c, status)
-	}()
+	})
 }
 
 // setMembers replaces the learned addresses. f.mu is held.
@@ -210,15 +208,13 @@ func (f *finder) watch(c *conn, status *wire.NodeStatusReply) {
 			f.refreshMembers(c)
 		}
 		if c.relay && age%ticksToTryDirect == 0 {
-			f.running.Add(1)
-			go f.tryDirect(c, status)
+			f.running.Go(func() { f.tryDirect(c, status) })
 		}
 	}
 }
 
 // tryDirect retires a relay if its leader answers directly. The next search then finds it there.
 func (f *finder) tryDirect(relay *conn, leader *wire.NodeStatusReply) {
-	defer f.running.Done()
 	_ = f.dialer.inspect(f.ctx, leader.Leader, false, func(_ *conn, status *wire.NodeStatusReply) bool {
 		if status.ClusterID == leader.ClusterID && status.Node == leader.Node {
 			f.retire(relay)

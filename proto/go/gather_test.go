@@ -12,8 +12,7 @@ import (
 func TestRequestsRarelyYieldToGoroutinesThatCompute(t *testing.T) {
 	const requests, timeSlice = 100, 10 * time.Millisecond
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
+	ctx := t.Context()
 	var slices atomic.Int32
 	go func() {
 		for ; ctx.Err() == nil; runtime.Gosched() {
@@ -27,7 +26,7 @@ func TestRequestsRarelyYieldToGoroutinesThatCompute(t *testing.T) {
 		return entries, nil
 	}}
 	g.callers.Add(1) // Another caller waits for its response.
-	for i := 0; i < requests; i++ {
+	for i := range requests {
 		if result, err := g.do(ctx, i, i, 1); result != i || err != nil {
 			t.Fatalf("request %d got %d, %v", i, result, err)
 		}

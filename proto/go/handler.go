@@ -96,8 +96,8 @@ func outcomeOf(err error) (o outcome, unexpected error) {
 			o = outcome{kind: wire.SettleFail, reason: unexpected.Error()}
 		}
 	}()
-	var v *verdict
-	if !errors.As(err, &v) {
+	v, isVerdict := errors.AsType[*verdict](err)
+	if !isVerdict {
 		if lacksRoom(err) || isOutage(err) {
 			return postponement(excusedDelay), err
 		}
@@ -130,7 +130,7 @@ func describeError(err error) string {
 	text := strings.TrimSpace(err.Error())
 	if first, rest, isLong := strings.Cut(text, "\n"); isLong {
 		last := ""
-		for _, line := range strings.Split(rest, "\n") {
+		for line := range strings.SplitSeq(rest, "\n") {
 			if line != "" && line[0] > ' ' {
 				last = fmt.Sprintf(" ... %.200s", strings.TrimSpace(line))
 			}

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -129,17 +130,10 @@ func (w *worker) checkBy(t time.Time) {
 
 // renewLeases extends leases by their receipts. HEARTBEAT would also keep messages that never arrived.
 func (w *worker) renewLeases() {
-	defer w.background.Done()
 	for w.alive.Err() == nil {
 		due, next := w.checkLeases()
-		for len(due) > 0 {
-			n := min(len(due), wire.LimitBatch)
-			w.background.Add(1)
-			go func(jobs []*job) {
-				defer w.background.Done()
-				w.extend(jobs, 0)
-			}(due[:n])
-			due = due[n:]
+		for jobs := range slices.Chunk(due, wire.LimitBatch) {
+			w.background.Go(func() { w.extend(jobs, 0) })
 		}
 		timer := time.NewTimer(time.Until(next))
 		select {

@@ -3,7 +3,9 @@ package holdfast
 import (
 	"context"
 	"crypto/hmac"
+	"crypto/pbkdf2"
 	"crypto/sha256"
+	"crypto/subtle"
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
@@ -146,7 +148,7 @@ func (d *dialer) loginWithPassword(ctx context.Context, c *conn) error {
 		return err
 	}
 	parts := map[string]string{}
-	for _, part := range strings.Split(string(challenge.Payload), ",") {
+	for part := range strings.SplitSeq(string(challenge.Payload), ",") {
 		name, value, _ := strings.Cut(part, "=")
 		parts[name] = value
 	}
@@ -157,12 +159,15 @@ func (d *dialer) loginWithPassword(ctx context.Context, c *conn) error {
 		return errorf(wire.StatusAuthFailed, "the node sent an invalid SCRAM challenge")
 	}
 
-	key := d.derivedKey(string(salt), iterations)
+	key, err := d.derivedKey(string(salt), iterations)
+	if err != nil {
+		return err
+	}
 	final := "c=biws,r=" + parts["r"]
 	transcript := first + "," + string(challenge.Payload) + "," + final
 	proof := sign(key, "Client Key")
 	storedKey := sha256.Sum256(proof)
-	xor(proof, sign(storedKey[:], transcript))
+	subtle.XORBytes(proof, proof, sign(storedKey[:], transcript))
 	final += ",p=" + base64.StdEncoding.EncodeToString(proof)
 	if err := c.ask(ctx, &wire.AuthContinueRequest{Payload: []byte(final)}, &verdict); err != nil {
 		return err
@@ -174,32 +179,21 @@ func (d *dialer) loginWithPassword(ctx context.Context, c *conn) error {
 	return nil
 }
 
-// derivedKey is the first block of PBKDF2, which the standard library has only from Go 1.24 on.
-func (d *dialer) derivedKey(salt string, iterations int) []byte {
+func (d *dialer) derivedKey(salt string, iterations int) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if salt != d.salt || iterations != d.iterations {
-		mac := hmac.New(sha256.New, []byte(d.options.Password))
-		key, block := make([]byte, sha256.Size), []byte(salt+"\x00\x00\x00\x01")
-		for i := 0; i < iterations; i++ {
-			mac.Reset()
-			mac.Write(block)
-			block = mac.Sum(block[:0])
-			xor(key, block)
+		key, err := pbkdf2.Key(sha256.New, d.options.Password, []byte(salt), iterations, sha256.Size)
+		if err != nil {
+			return nil, errorf(wire.StatusAuthFailed, "cannot derive a key from the password: %w", err)
 		}
 		d.salt, d.iterations, d.key = salt, iterations, key
 	}
-	return d.key
+	return d.key, nil
 }
 
 func sign(key []byte, text string) []byte {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(text))
 	return mac.Sum(nil)
-}
-
-func xor(into, from []byte) {
-	for i := range into {
-		into[i] ^= from[i]
-	}
 }

@@ -42,7 +42,7 @@ func (m *Message) SetResult(result []byte) error {
 	if len(result) > wire.LimitResult {
 		return errorf(wire.StatusTooLarge, "the result has %d bytes, but the limit is %d", len(result), wire.LimitResult)
 	}
-	m.result.Store(wire.Ptr(bytes.Clone(result)))
+	m.result.Store(new(bytes.Clone(result)))
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (m *Message) Fail(ctx context.Context, reason string) error {
 
 // Release returns the message to the queue after delay, without counting a failure.
 func (m *Message) Release(ctx context.Context, delay time.Duration) error {
-	return m.settle(ctx, outcome{kind: wire.SettleRelease, delay: wire.Ptr(max(delay, 0))}).err
+	return m.settle(ctx, outcome{kind: wire.SettleRelease, delay: new(max(delay, 0))}).err
 }
 
 // Reject moves the message to the dead-letter queue, or parks it if there is none.

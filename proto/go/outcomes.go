@@ -15,7 +15,7 @@ const excusedDelay = time.Second
 
 // postponement returns a release that the worker itself has chosen.
 func postponement(delay time.Duration) outcome {
-	return outcome{kind: wire.SettleRelease, delay: wire.Ptr(max(delay, 0)), backoff: true}
+	return outcome{kind: wire.SettleRelease, delay: new(max(delay, 0)), backoff: true}
 }
 
 // settleRequests returns how many requests with outcomes may be unanswered. A slot is idle until its response, so each

@@ -21,13 +21,15 @@ type Outgoing struct {
 // NewOutgoing returns a message with the given body and options.
 func NewOutgoing(body []byte, options ...SendOption) Outgoing { return Outgoing{body, options} }
 
+var asJSON = Attribute("content-type", "application/json")
+
 // NewOutgoingJSON returns a message whose body is value as JSON, with the attribute content-type.
 func NewOutgoingJSON(value any, options ...SendOption) (Outgoing, error) {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return Outgoing{}, errorf(wire.StatusInvalidArgument, "%w", err)
 	}
-	return Outgoing{body, append([]SendOption{Attribute("content-type", "application/json")}, options...)}, nil
+	return Outgoing{body, append([]SendOption{asJSON}, options...)}, nil
 }
 
 func (o Outgoing) entry() (entry wire.SendEntry) {
@@ -48,7 +50,7 @@ type SendOption func(*wire.SendEntry)
 
 // Delay makes the message ready after d, instead of the queue's delay. A negative delay counts as 0.
 func Delay(d time.Duration) SendOption {
-	return func(e *wire.SendEntry) { e.Delay = wire.Ptr(max(d, 0)) }
+	return func(e *wire.SendEntry) { e.Delay = new(max(d, 0)) }
 }
 
 // DeliverAt makes the message ready at t, or at once if t has passed.

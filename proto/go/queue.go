@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -162,7 +163,7 @@ func (q *Queue) CancelWithReport(ctx context.Context, target Target, options ...
 // Reschedule makes the scheduled messages with a key ready after delay. It returns
 // [ErrMessageNotFound], [ErrInFlight] or [ErrInvalidArgument] if the message is gone, leased or ready.
 func (q *Queue) Reschedule(ctx context.Context, key string, delay time.Duration) error {
-	return q.modify(ctx, wire.ModifyRequest{Kind: wire.ModifyReschedule, Key: key, Delay: wire.Ptr(max(delay, 0))})
+	return q.modify(ctx, wire.ModifyRequest{Kind: wire.ModifyReschedule, Key: key, Delay: new(max(delay, 0))})
 }
 
 // RescheduleAt is like [Queue.Reschedule], with a point in time.
@@ -212,7 +213,7 @@ type Schedule struct {
 // Recur creates or replaces the rule named key, by which the cluster sends a message repeatedly.
 func (q *Queue) Recur(ctx context.Context, key string, when Schedule, body []byte, options ...SendOption) error {
 	_, err := q.client.Ops.RecurSet(ctx, wire.RecurSetRequest{
-		Queue: q.name, Key: key, Template: wire.Ptr(Outgoing{body, options}.entry()),
+		Queue: q.name, Key: key, Template: new(Outgoing{body, options}.entry()),
 		Every: when.Every, Cron: when.Cron, Zone: when.Zone,
 		Until: when.Until, Count: when.Count, CatchUp: when.CatchUp, Overlap: when.Overlap,
 	})
@@ -237,9 +238,7 @@ func (q *Queue) RemoveRecurring(ctx context.Context, key string) error {
 // of "holdfast push set".
 func (q *Queue) SetPush(ctx context.Context, url string, settings map[string]any) error {
 	values := map[string]any{}
-	for name, value := range settings {
-		values[name] = value
-	}
+	maps.Copy(values, settings)
 	values["url"] = url
 	_, err := q.client.Ops.PushSet(ctx, wire.PushSetRequest{Queue: q.name, Attributes: values})
 	return err

@@ -99,8 +99,7 @@ func (w *worker) enqueue(j *job) {
 			w.logAbout(j, slog.LevelWarn, "a message runs alone, because its last lease expired; other jobs wait")
 			w.releaseFollowers()
 			w.announce()
-			w.background.Add(1)
-			go w.isolate(j)
+			w.background.Go(func() { w.isolate(j) })
 			return
 		}
 	}
@@ -142,7 +141,6 @@ func (w *worker) releaseFollowers() {
 
 // isolate looks after a suspect for as long as it keeps other messages waiting.
 func (w *worker) isolate(j *job) {
-	defer w.background.Done()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	start := time.Now()

@@ -63,7 +63,7 @@ func (t *Topic) Cancel(ctx context.Context, key string) error {
 
 // Reschedule makes the messages of [Topic.PublishWhenDue] with a key due after delay.
 func (t *Topic) Reschedule(ctx context.Context, key string, delay time.Duration) error {
-	return t.modify(ctx, wire.TopicModifyRequest{Kind: wire.ModifyReschedule, Key: key, Delay: wire.Ptr(max(delay, 0))})
+	return t.modify(ctx, wire.TopicModifyRequest{Kind: wire.ModifyReschedule, Key: key, Delay: new(max(delay, 0))})
 }
 
 func (t *Topic) modify(ctx context.Context, request wire.TopicModifyRequest) error {

@@ -44,7 +44,7 @@ func TestTopicsHoldTimersAndPreparedMessages(t *testing.T) {
 		}
 	}
 
-	check(t, server.Client.Ops.TopicSet(ctx, wire.TopicSetRequest{Topic: "orders", CheckAfter: wire.Ptr(time.Duration(0))}))
+	check(t, server.Client.Ops.TopicSet(ctx, wire.TopicSetRequest{Topic: "orders", CheckAfter: new(time.Duration(0))}))
 	forgotten := prepare("forgotten")
 	if got, err := orders.Check(ctx, 5, time.Minute); err != nil || len(got) != 1 || got[0].ID != forgotten {
 		t.Fatalf("the check returned %v, %v", got, err)

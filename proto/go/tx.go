@@ -51,7 +51,7 @@ func countAckLast(detail *wire.ErrorDetail, steps int64) {
 	const name = "items[%d]"
 	given := func(sent int64) int64 { return (sent + steps) % (steps + 1) }
 	if detail.Item != nil {
-		detail.Item = wire.Ptr(given(*detail.Item))
+		detail.Item = new(given(*detail.Item))
 	}
 	var sent int64
 	if _, err := fmt.Sscanf(detail.Element, name, &sent); err == nil {
@@ -75,7 +75,7 @@ func (c *Client) Tx(ctx context.Context, steps ...TxItem) (results []wire.TxResu
 		if items[i] = step.item; step.message != nil {
 			step.message.ownSettles.Add(1)
 			defer step.message.ownSettles.Add(-1)
-			items[i].Settle = wire.Ptr(outcome{kind: wire.SettleAck}.entry(step.message))
+			items[i].Settle = new(outcome{kind: wire.SettleAck}.entry(step.message))
 		} else if step.item.Kind == wire.TxSend {
 			entries := []wire.SendEntry{step.send.entry()}
 			items[i].Send = &entries[0]

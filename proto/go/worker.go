@@ -121,8 +121,7 @@ func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption
 		freed: make(chan struct{}, 1), reschedule: make(chan struct{}, 1),
 		jobs: map[*job]struct{}{}, attempt: randomID(), isolation: isolation{changed: make(chan struct{}, 1)},
 	}
-	w.background.Add(1)
-	go w.renewLeases()
+	w.background.Go(w.renewLeases)
 	defer w.leaveTurns()
 	defer w.background.Wait()
 	defer end()
@@ -168,11 +167,9 @@ func (w *worker) announce() {
 
 // logAbout logs while w.mu is held. The logger is the program's code, and may block.
 func (w *worker) logAbout(j *job, level slog.Level, text string) {
-	w.background.Add(1)
-	go func() {
-		defer w.background.Done()
+	w.background.Go(func() {
 		w.log.Log(w.values, level, "holdfast: "+text, "id", j.message.ID.String())
-	}()
+	})
 }
 
 func (w *worker) holds(j *job) bool {

@@ -44,7 +44,7 @@ func Start(t testing.TB) *Server {
 // NewMessage returns the first delivery of a message, to call a handler with. Set further fields as you need them.
 // The methods that need a server, such as Finish, return [holdfast.ErrInvalidArgument].
 func NewMessage(body []byte) *holdfast.Message {
-	m := &holdfast.Message{Message: wire.Message{Queue: "test", Body: body, Deliveries: 1, SentAt: time.Now()}}
+	m := &holdfast.Message{Queue: "test", Body: body, Deliveries: 1, SentAt: time.Now()}
 	_, _ = rand.Read(m.ID[:])
 	return m
 }
@@ -131,7 +131,6 @@ func (s *Server) drainBundle(
 	s.t.Helper()
 	drains := map[string]func(){}
 	for queue, handler := range handlers {
-		queue, handler := queue, handler
 		drains[queue] = func() { drain(queue, handler) }
 	}
 	s.drainAll(drains)
@@ -157,7 +156,6 @@ func (s *Server) drainJobs(jobs *holdfast.Jobs, drain func(string, holdfast.Hand
 	s.t.Helper()
 	drains := map[string]func(){}
 	for _, queue := range jobs.Queues() {
-		queue := queue
 		handler, option, err := jobs.HandlerOf(context.Background(), queue)
 		s.check(err)
 		drains[queue] = func() { drain(queue, handler, option) }

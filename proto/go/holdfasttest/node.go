@@ -144,7 +144,7 @@ func (s *Server) endMessages(queue string) {
 		s.check(err)
 		count = len(page.Messages)
 		for _, m := range page.Messages {
-			_, err = ops.Reclaim(ctx, wire.ReclaimRequest{Queue: queue, ID: wire.Ptr(m.ID)})
+			_, err = ops.Reclaim(ctx, wire.ReclaimRequest{Queue: queue, ID: new(m.ID)})
 			// These errors mean that its lease has just ended.
 			if !errors.Is(err, holdfast.ErrInvalidArgument) && !errors.Is(err, holdfast.ErrMessageNotFound) {
 				s.check(err)
@@ -171,7 +171,7 @@ func (s *Server) purgeInSteps(request wire.QueuePurgeRequest) {
 // recreateTopic is needed because no operation purges a topic's timers, prepared messages and dedup ids.
 func (s *Server) recreateTopic(name string) {
 	ctx, ops := context.Background(), s.Client.Ops
-	shown, err := ops.TopicShow(ctx, wire.TopicShowRequest{Topic: name, Limit: wire.Ptr[uint32](0)})
+	shown, err := ops.TopicShow(ctx, wire.TopicShowRequest{Topic: name, Limit: new(uint32(0))})
 	s.check(err)
 	old := shown.Topics[0]
 	s.check(ops.TopicDelete(ctx, wire.TopicDeleteRequest{Topic: name, Force: true}))

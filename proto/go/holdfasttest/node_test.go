@@ -30,7 +30,7 @@ func TestTestsThatShareANodeSeeOnlyTheirOwnJobs(t *testing.T) {
 	succeed(ops.TopicCreate(ctx, wire.TopicCreateRequest{Topic: "events"}))
 	succeed(ops.TopicSubscribe(ctx, wire.TopicSubscribeRequest{Topic: "events", Queue: "jobs"}))
 
-	for run := 0; run < 3; run++ {
+	for run := range 3 {
 		server := node.Reset(t)
 		stats, err := jobs.Stats(ctx)
 		succeed(nil, err)

@@ -24,10 +24,9 @@ func TestOnlyAPromptFirstDeliveryContinuesTheTrace(t *testing.T) {
 		entries := make([]wire.SendEntry, 1)
 		hooks.Send(context.Background(), "mail", entries)(nil)
 		sentAt := time.Now()
-		m := &holdfast.Message{Message: wire.Message{
+		m := &holdfast.Message{
 			Queue: "mail", Attributes: entries[0].Attributes, Deliveries: c.deliveries,
-			SentAt: sentAt, FirstReceivedAt: sentAt.Add(c.age),
-		}}
+			SentAt: sentAt, FirstReceivedAt: sentAt.Add(c.age)}
 		if err := hooks.Handle(context.Background(), m, func(context.Context, *holdfast.Message) error { return nil }); err != nil {
 			t.Fatal(err)
 		}

@@ -93,9 +93,9 @@ func (r *ErrorDetail) decode(d *decoder) {
 		case 50:
 			r.Element = d.text()
 		case 51:
-			r.Low = Ptr(d.int())
+			r.Low = new(d.int())
 		case 52:
-			r.High = Ptr(d.int())
+			r.High = new(d.int())
 		case 53:
 			r.RetryAfter = d.duration()
 		case 54:
@@ -109,7 +109,7 @@ func (r *ErrorDetail) decode(d *decoder) {
 		case 58:
 			r.MovedTo = d.text()
 		case 59:
-			r.Item = Ptr(d.int())
+			r.Item = new(d.int())
 		case 617:
 			r.AttemptWindow = d.duration()
 		default:
@@ -613,7 +613,7 @@ func (r *QueueListRequest) decode(d *decoder) {
 		case 31:
 			r.Limit = uint32(d.uint())
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		default:
 			d.skip()
 		}
@@ -1068,13 +1068,13 @@ func (r *SendEntry) decode(d *decoder) {
 		case 10:
 			r.Priority = uint32(d.uint())
 		case 11:
-			r.Delay = Ptr(d.duration())
+			r.Delay = new(d.duration())
 		case 12:
 			r.DeliverAt = d.time()
 		case 13:
-			r.TTL = Ptr(d.duration())
+			r.TTL = new(d.duration())
 		case 127:
-			r.Rank = Ptr(d.int())
+			r.Rank = new(d.int())
 		case 250:
 			r.CountedBytes = uint32(d.uint())
 		case 560:
@@ -1304,9 +1304,9 @@ func (r *ReceiveRequest) decode(d *decoder) {
 		case 18:
 			r.Max = uint32(d.uint())
 		case 19:
-			r.Wait = Ptr(d.duration())
+			r.Wait = new(d.duration())
 		case 20:
-			r.Lease = Ptr(d.duration())
+			r.Lease = new(d.duration())
 		case 21:
 			r.Attempt = d.bytes()
 		case 22:
@@ -1421,11 +1421,11 @@ func (r *SettleEntry) decode(d *decoder) {
 		case 24:
 			r.Receipt = d.bytes()
 		case 11:
-			r.Delay = Ptr(d.duration())
+			r.Delay = new(d.duration())
 		case 25:
 			r.Reason = d.text()
 		case 127:
-			r.Rank = Ptr(d.int())
+			r.Rank = new(d.int())
 		case 343:
 			r.Result = d.bytes()
 		case 344:
@@ -1564,7 +1564,7 @@ func (r *KickRequest) decode(d *decoder) {
 		case 1:
 			r.Queue = d.text()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 28:
 			r.Count = uint32(d.uint())
 		default:
@@ -1822,13 +1822,13 @@ func (r *ModifyRequest) decode(d *decoder) {
 		case 23:
 			r.Kind = ModifyKind(d.uint())
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 12:
 			r.DeliverAt = d.time()
 		case 11:
-			r.Delay = Ptr(d.duration())
+			r.Delay = new(d.duration())
 		case 10:
 			r.Priority = uint32(d.uint())
 		case 126:
@@ -1840,7 +1840,7 @@ func (r *ModifyRequest) decode(d *decoder) {
 		case 30:
 			r.Cursor = d.bytes()
 		case 20:
-			r.Lease = Ptr(d.duration())
+			r.Lease = new(d.duration())
 		case 97:
 			r.Consumer = d.text()
 		case 262:
@@ -1904,7 +1904,7 @@ func (r *GetRequest) decode(d *decoder) {
 		case 1:
 			r.Queue = d.text()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 30:
@@ -2010,7 +2010,7 @@ func (r *Cancel) decode(d *decoder) {
 	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
 		switch d.field() {
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 126:
@@ -2167,7 +2167,7 @@ func (r *HeartbeatRequest) decode(d *decoder) {
 		case 17:
 			r.Queues = d.texts()
 		case 20:
-			r.Lease = Ptr(d.duration())
+			r.Lease = new(d.duration())
 		case 21:
 			r.Attempt = d.bytes()
 		default:
@@ -2229,7 +2229,7 @@ func (r *ReplayRequest) decode(d *decoder) {
 		case 44:
 			r.To = d.time()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 481:
 			r.DueFrom = d.time()
 		case 30:
@@ -2425,7 +2425,7 @@ func (r *SubscribeRequest) decode(d *decoder) {
 		case 46:
 			r.Credit = uint32(d.uint())
 		case 20:
-			r.Lease = Ptr(d.duration())
+			r.Lease = new(d.duration())
 		case 22:
 			r.Filter = d.text()
 		case 14:
@@ -2541,7 +2541,7 @@ func (r *ReclaimRequest) decode(d *decoder) {
 		case 1:
 			r.Queue = d.text()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 97:
 			r.Consumer = d.text()
 		case 30:
@@ -2635,7 +2635,7 @@ func (r *TopicHistoryRequest) decode(d *decoder) {
 		case 950:
 			r.Keep = d.duration()
 		case 951:
-			r.AbsentAfter = Ptr(d.duration())
+			r.AbsentAfter = new(d.duration())
 		case 34:
 			r.Force = d.bool()
 		case 147:
@@ -2973,7 +2973,7 @@ func (r *TopicShowRequest) decode(d *decoder) {
 		case 45:
 			r.Topic = d.text()
 		case 31:
-			r.Limit = Ptr(uint32(d.uint()))
+			r.Limit = new(uint32(d.uint()))
 		default:
 			d.skip()
 		}
@@ -3632,9 +3632,9 @@ func (r *PolicySetRequest) decode(d *decoder) {
 		case 4:
 			r.Attributes = d.values()
 		case 31:
-			r.Limit = Ptr(uint32(d.uint()))
+			r.Limit = new(uint32(d.uint()))
 		case 10:
-			r.Priority = Ptr(uint32(d.uint()))
+			r.Priority = new(uint32(d.uint()))
 		case 235:
 			r.Override = d.bool()
 		case 236:
@@ -3642,7 +3642,7 @@ func (r *PolicySetRequest) decode(d *decoder) {
 		case 33:
 			r.After = d.text()
 		case 253:
-			r.MaxTotalBytes = Ptr(d.uint())
+			r.MaxTotalBytes = new(d.uint())
 		case 34:
 			r.Force = d.bool()
 		case 147:
@@ -4224,7 +4224,7 @@ func (r *GrantDependentsRequest) decode(d *decoder) {
 		case 182:
 			r.Scope = d.text()
 		case 183:
-			r.Rights = Ptr(uint32(d.uint()))
+			r.Rights = new(uint32(d.uint()))
 		default:
 			d.skip()
 		}
@@ -4460,7 +4460,7 @@ func (r *PushControlRequest) decode(d *decoder) {
 		case 64:
 			r.Version = d.uint()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 404:
 			r.HttpStatus = uint32(d.uint())
 		case 28:
@@ -4704,7 +4704,7 @@ func (r *TopicPrepareRequest) decode(d *decoder) {
 		case 123:
 			r.Send = decodeOne[SendEntry](d)
 		case 451:
-			r.CheckAfter = Ptr(d.duration())
+			r.CheckAfter = new(d.duration())
 		case 14:
 			r.Session = d.bytes()
 		case 15:
@@ -4888,7 +4888,7 @@ func (r *TopicPeekRequest) decode(d *decoder) {
 		case 455:
 			r.Prepared = d.bool()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 30:
@@ -4972,13 +4972,13 @@ func (r *TopicModifyRequest) decode(d *decoder) {
 		case 23:
 			r.Kind = ModifyKind(d.uint())
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 12:
 			r.DeliverAt = d.time()
 		case 11:
-			r.Delay = Ptr(d.duration())
+			r.Delay = new(d.duration())
 		case 42:
 			r.IfVersion = d.uint()
 		case 30:
@@ -5058,13 +5058,13 @@ func (r *TopicSetRequest) decode(d *decoder) {
 		case 45:
 			r.Topic = d.text()
 		case 451:
-			r.CheckAfter = Ptr(d.duration())
+			r.CheckAfter = new(d.duration())
 		case 452:
 			r.CheckInterval = d.duration()
 		case 453:
 			r.CheckMax = uint32(d.uint())
 		case 454:
-			r.MaxHeld = Ptr(d.int())
+			r.MaxHeld = new(d.int())
 		case 559:
 			r.Access = TopicAccess(d.uint())
 		case 457:
@@ -5116,7 +5116,7 @@ func (r *ExplainRequest) decode(d *decoder) {
 		case 1:
 			r.Queue = d.text()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 30:
@@ -6205,7 +6205,7 @@ func (r *JobStatusRequest) decode(d *decoder) {
 		case 1:
 			r.Queue = d.text()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		default:
@@ -6251,11 +6251,11 @@ func (r *JobWaitRequest) decode(d *decoder) {
 		case 1:
 			r.Queue = d.text()
 		case 27:
-			r.ID = Ptr(d.id())
+			r.ID = new(d.id())
 		case 41:
 			r.Key = d.text()
 		case 19:
-			r.Wait = Ptr(d.duration())
+			r.Wait = new(d.duration())
 		default:
 			d.skip()
 		}
@@ -6498,7 +6498,7 @@ func (r *BundleShowRequest) decode(d *decoder) {
 		case 31:
 			r.Limit = uint32(d.uint())
 		case 906:
-			r.DeadAfter = Ptr(d.id())
+			r.DeadAfter = new(d.id())
 		default:
 			d.skip()
 		}
@@ -8517,9 +8517,9 @@ func (r *SendResult) decode(d *decoder) {
 		case 50:
 			r.Element = d.text()
 		case 51:
-			r.Low = Ptr(d.int())
+			r.Low = new(d.int())
 		case 52:
-			r.High = Ptr(d.int())
+			r.High = new(d.int())
 		case 53:
 			r.RetryAfter = d.duration()
 		case 54:
@@ -8533,7 +8533,7 @@ func (r *SendResult) decode(d *decoder) {
 		case 58:
 			r.MovedTo = d.text()
 		case 59:
-			r.Item = Ptr(d.int())
+			r.Item = new(d.int())
 		case 617:
 			r.AttemptWindow = d.duration()
 		default:
@@ -8931,7 +8931,7 @@ func (r *Message) decode(d *decoder) {
 		case 62:
 			r.DeadLetters = decodeList[DeadLetter](d)
 		case 127:
-			r.Rank = Ptr(d.int())
+			r.Rank = new(d.int())
 		case 300:
 			r.Notice = d.values()
 		case 249:
@@ -9126,9 +9126,9 @@ func (r *SettleResult) decode(d *decoder) {
 		case 50:
 			r.Element = d.text()
 		case 51:
-			r.Low = Ptr(d.int())
+			r.Low = new(d.int())
 		case 52:
-			r.High = Ptr(d.int())
+			r.High = new(d.int())
 		case 53:
 			r.RetryAfter = d.duration()
 		case 54:
@@ -9142,7 +9142,7 @@ func (r *SettleResult) decode(d *decoder) {
 		case 58:
 			r.MovedTo = d.text()
 		case 59:
-			r.Item = Ptr(d.int())
+			r.Item = new(d.int())
 		case 617:
 			r.AttemptWindow = d.duration()
 		default:
@@ -9722,9 +9722,9 @@ func (r *PublishResult) decode(d *decoder) {
 		case 50:
 			r.Element = d.text()
 		case 51:
-			r.Low = Ptr(d.int())
+			r.Low = new(d.int())
 		case 52:
-			r.High = Ptr(d.int())
+			r.High = new(d.int())
 		case 53:
 			r.RetryAfter = d.duration()
 		case 54:
@@ -9738,7 +9738,7 @@ func (r *PublishResult) decode(d *decoder) {
 		case 58:
 			r.MovedTo = d.text()
 		case 59:
-			r.Item = Ptr(d.int())
+			r.Item = new(d.int())
 		case 617:
 			r.AttemptWindow = d.duration()
 		default:

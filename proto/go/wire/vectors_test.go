@@ -35,7 +35,7 @@ func TestVectors(t *testing.T) {
 		t.Skip("the vectors are only in a checkout")
 	}
 	ops := map[string]Op{}
-	for op := Op(0); op < 128; op++ {
+	for op := range Op(128) {
 		ops[op.String()] = op
 	}
 	for i, line := range bytes.Split(bytes.TrimSpace(content), []byte("\n")) {

@@ -2,7 +2,7 @@
 // the operations of holdfast.Ops.
 //
 // A field with its zero value is left out of a request, so the node's default applies. Where zero
-// differs from absent, the field is a pointer; see [Ptr]. Strings can hold bytes that are not UTF-8.
+// differs from absent, the field is a pointer, as from new(value). Strings can hold bytes that are not UTF-8.
 package wire
 
 import (
@@ -66,7 +66,9 @@ func ParseID(text string) (ID, error) {
 }
 
 // Ptr returns a pointer to a copy of value, for optional fields.
-func Ptr[T any](value T) *T { return &value }
+//
+//go:fix inline
+func Ptr[T any](value T) *T { return new(value) }
 
 // Encode returns the field map of a record.
 func Encode(record Record) ([]byte, error) {

@@ -85,7 +85,7 @@ def member_code(spec: Spec, member: Member) -> tuple[str, str, str, str]:
         name, present, method = SIMPLE[member.field.unit or member.type]
         write, read = f"e.{method}({{}})", f"d.{method}()"
     if is_pointer(member):
-        return f"*{name}", f"{value} != nil", write.format("*" + value), f"Ptr({read})"
+        return f"*{name}", f"{value} != nil", write.format("*" + value), f"new({read})"
     return name, present.format(value), write.format(value), read
 
 

@@ -1,7 +1,7 @@
 // The Go client of RocketMQ's remoting protocol.
 module holdfast.example/tests/remoting
 
-go 1.21
+go 1.27
 
 require github.com/apache/rocketmq-client-go/v2 v2.1.2
 

@@ -1,7 +1,7 @@
 // River and its driver for PostgreSQL, for tests/bench/client/go/river.go.
 module holdfast.example/tests/river
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/jackc/pgx/v5 v5.11.0

@@ -5,7 +5,7 @@ import (
 	"bufio"
 	"fmt"
 	"log"
-	"math/rand"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"

@@ -222,9 +222,9 @@ func batch(ctx context.Context, queue *holdfast.Queue, messages []message) objec
 
 func flood(ctx context.Context, queue *holdfast.Queue, lanes, count int) []any {
 	results := make(chan error, lanes*count)
-	for lane := 0; lane < lanes; lane++ {
+	for lane := range lanes {
 		go func(lane int) {
-			for n := 0; n < count; n++ {
+			for n := range count {
 				_, err := queue.Send(ctx, fmt.Appendf(nil, "%d:%d", lane, n))
 				results <- err
 			}

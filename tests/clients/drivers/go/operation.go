@@ -12,11 +12,11 @@ import (
 
 // methodOf returns the method of Ops that has the name of a protocol operation.
 func methodOf(ops holdfast.Ops, name string) reflect.Value {
-	var methodName string
-	for _, word := range strings.Split(name, "_") {
-		methodName += strings.ToUpper(word[:1]) + word[1:]
+	var methodName strings.Builder
+	for word := range strings.SplitSeq(name, "_") {
+		methodName.WriteString(strings.ToUpper(word[:1]) + word[1:])
 	}
-	return reflect.ValueOf(ops).MethodByName(methodName)
+	return reflect.ValueOf(ops).MethodByName(methodName.String())
 }
 
 func invoke(ctx context.Context, method, request reflect.Value) error {

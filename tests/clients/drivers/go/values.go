@@ -147,8 +147,7 @@ func describeMessage(m *holdfast.Message) object {
 }
 
 func describeError(err error) object {
-	var rejection *holdfast.Error
-	if errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[*holdfast.Error](err); ok {
 		return object{"status": rejection.Status.String(), "message": rejection.Message, "element": rejection.Element}
 	}
 	if errors.As(err, new(*holdfast.HandlersAbandonedError)) {

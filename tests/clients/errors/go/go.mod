@@ -1,6 +1,6 @@
 module holdfast.example/tests/errors
 
-go 1.21
+go 1.27
 
 require (
 	gopkg.in/yaml.v3 v3.0.1
@@ -8,8 +8,8 @@ require (
 )
 
 require (
-	github.com/philhofer/fwd v1.1.3-0.20240916144458-20a13a1f6b7c // indirect
-	github.com/tinylib/msgp v1.2.5 // indirect
+	github.com/philhofer/fwd v1.2.1 // indirect
+	github.com/tinylib/msgp v1.6.5 // indirect
 )
 
 replace holdfast.example/proto/go => ../../../../proto/go
