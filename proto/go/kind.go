@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -46,6 +47,7 @@ type declaration struct {
 
 // A Kind is a kind of job, with arguments of the type A and a result of the type R. A is a struct that encoding/json can
 // handle. Each of its fields must be in a job's body, unless it can be nil or has the option omitempty.
+// A nil slice or map is stored as an empty one.
 type Kind[A, R any] struct{ *declaration }
 
 // NewKind declares a kind without a result. Its name is stored with each job. It panics if the name is invalid or in
@@ -89,7 +91,11 @@ func (k Kind[A, R]) HandleWithResult(handler func(ctx context.Context, args A) (
 			if err != nil {
 				return err
 			}
-			if err := m.SetResultJSON(result); err != nil { // A retry would only repeat the work.
+			encoded, err := encodeForKind(result)
+			if err == nil {
+				err = m.SetResult(encoded)
+			}
+			if err != nil { // A retry would only repeat the work.
 				return Reject(fmt.Sprintf("%s has done its work, but its result cannot be stored: %v", k.name, err))
 			}
 			return nil
@@ -118,12 +124,14 @@ func (k Kind[A, R]) handle(newCall func(gathers bool) func(context.Context, *Mes
 
 // Outgoing returns a job that is not sent yet, as for [Queue.SendBatch].
 func (k Kind[A, R]) Outgoing(args A, options ...SendOption) (Outgoing, error) {
-	own := append(append([]SendOption{Priority(k.Priority)}, options...), Tag(k.name))
-	job, err := NewOutgoingJSON(args, own...)
-	if err == nil && job.Body[0] != '{' {
-		err = errorf(wire.StatusInvalidArgument, "the arguments of %s must be a struct", k.name)
+	body, err := encodeForKind(args)
+	if err != nil {
+		return Outgoing{}, err
 	}
-	return job, err
+	if body[0] != '{' {
+		return Outgoing{}, errorf(wire.StatusInvalidArgument, "the arguments of %s must be a struct", k.name)
+	}
+	return Outgoing{body, slices.Concat([]SendOption{asJSON, Priority(k.Priority)}, options, []SendOption{Tag(k.name)})}, nil
 }
 
 // Send sends a job, and returns when a majority of the nodes has stored it.
@@ -220,7 +228,7 @@ func (k Kind[A, R]) OutboxRow(args A) (OutboxRow, error) {
 	job, err := k.Outgoing(args)
 	row := OutboxRow{Queue: k.Queue, Tag: k.name, Body: string(job.Body)}
 	if k.Priority != 0 {
-		row.Priority = wire.Ptr(k.Priority)
+		row.Priority = new(k.Priority)
 	}
 	return row, err
 }

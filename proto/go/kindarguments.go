@@ -4,15 +4,30 @@ package holdfast
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
+
+	"holdfast.example/proto/go/wire"
 )
 
-var unmarshaler = reflect.TypeOf((*json.Unmarshaler)(nil)).Elem()
+// To a handler in another language, null is not a list or a map.
+var emptyForNil = jsonv2.JoinOptions(json.DefaultOptionsV1(),
+	jsonv2.FormatNilSliceAsNull(false), jsonv2.FormatNilMapAsNull(false))
+
+// encodeForKind encodes arguments or a result as encoding/json does, except that nil slices and maps become empty ones.
+func encodeForKind(value any) ([]byte, error) {
+	encoded, err := jsonv2.Marshal(value, emptyForNil)
+	if err != nil {
+		return nil, errorf(wire.StatusInvalidArgument, "%w", err)
+	}
+	return encoded, nil
+}
 
 // decodeArguments ignores unknown fields, so that a release can add or remove one.
 func decodeArguments[A any](body []byte) (args A, err error) {
@@ -59,7 +74,7 @@ func nameField[A any](body []byte, err error) error {
 
 // findMissing returns the path of a required field that the body does not have. Its steps are names and indexes.
 func findMissing(value reflect.Value, path []any, isMissing func([]any) bool) []any {
-	if !value.IsValid() || reflect.PointerTo(value.Type()).Implements(unmarshaler) {
+	if !value.IsValid() || decodesItself(value.Type()) {
 		return nil
 	}
 	switch value.Kind() {
@@ -82,6 +97,13 @@ func findMissing(value reflect.Value, path []any, isMissing func([]any) bool) []
 		}
 	}
 	return nil
+}
+
+// decodesItself reports whether a type has its own form in JSON, which need not have its fields.
+func decodesItself(t reflect.Type) bool {
+	t = reflect.PointerTo(t)
+	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 func mayHaveFields(t reflect.Type) bool {
