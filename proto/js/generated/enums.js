@@ -229,34 +229,32 @@ const AckMeaning = Object.freeze({
   UNREPORTED: 4,
 });
 
-module.exports = {
-  MessageState,
-  GoneReason,
-  Decision,
-  TopicAccess,
-  PauseMode,
-  HistoryRange,
-  QueueOrder,
-  SettleKind,
-  Suspicion,
-  Isolation,
-  ModifyKind,
-  TxKind,
-  RedriveControl,
-  RecurCatchUp,
-  RecurOverlap,
-  Right,
-  RedriveState,
-  NodeRole,
-  Condition,
-  DependentKind,
-  OnDependents,
-  PushState,
-  PushControl,
-  RetryingAction,
-  JobState,
-  AttemptOutcome,
-  BundleState,
-  BundleOnDead,
-  AckMeaning,
-};
+exports.MessageState = MessageState;
+exports.GoneReason = GoneReason;
+exports.Decision = Decision;
+exports.TopicAccess = TopicAccess;
+exports.PauseMode = PauseMode;
+exports.HistoryRange = HistoryRange;
+exports.QueueOrder = QueueOrder;
+exports.SettleKind = SettleKind;
+exports.Suspicion = Suspicion;
+exports.Isolation = Isolation;
+exports.ModifyKind = ModifyKind;
+exports.TxKind = TxKind;
+exports.RedriveControl = RedriveControl;
+exports.RecurCatchUp = RecurCatchUp;
+exports.RecurOverlap = RecurOverlap;
+exports.Right = Right;
+exports.RedriveState = RedriveState;
+exports.NodeRole = NodeRole;
+exports.Condition = Condition;
+exports.DependentKind = DependentKind;
+exports.OnDependents = OnDependents;
+exports.PushState = PushState;
+exports.PushControl = PushControl;
+exports.RetryingAction = RetryingAction;
+exports.JobState = JobState;
+exports.AttemptOutcome = AttemptOutcome;
+exports.BundleState = BundleState;
+exports.BundleOnDead = BundleOnDead;
+exports.AckMeaning = AckMeaning;

@@ -262,48 +262,46 @@ class BundleEnded extends HoldfastError {
   static category = "client";
 }
 
-module.exports = {
-  QueueNotFound,
-  QueueExists,
-  MessageNotFound,
-  StaleReceipt,
-  ReceiptMalformed,
-  InFlight,
-  InvalidArgument,
-  TooLarge,
-  QueueFull,
-  TooManyWaiters,
-  RateLimited,
-  DiskLow,
-  MemoryLow,
-  NotLeader,
-  NoLeader,
-  Unavailable,
-  SequenceTooOld,
-  AuthFailed,
-  AccessDenied,
-  VersionUnsupported,
-  LeaseCapReached,
-  Paused,
-  UnknownOutcome,
-  Internal,
-  QueueNotEmpty,
-  Conflict,
-  ProtocolError,
-  Unsupported,
-  Timeout,
-  Closed,
-  IoError,
-  Corrupt,
-  NoSpace,
-  NotFound,
-  VersionMismatch,
-  InUse,
-  PushTargetChanged,
-  Frozen,
-  AlreadyDecided,
-  ForceRequired,
-  NoSubscriber,
-  HasDependents,
-  BundleEnded,
-};
+exports.QueueNotFound = QueueNotFound;
+exports.QueueExists = QueueExists;
+exports.MessageNotFound = MessageNotFound;
+exports.StaleReceipt = StaleReceipt;
+exports.ReceiptMalformed = ReceiptMalformed;
+exports.InFlight = InFlight;
+exports.InvalidArgument = InvalidArgument;
+exports.TooLarge = TooLarge;
+exports.QueueFull = QueueFull;
+exports.TooManyWaiters = TooManyWaiters;
+exports.RateLimited = RateLimited;
+exports.DiskLow = DiskLow;
+exports.MemoryLow = MemoryLow;
+exports.NotLeader = NotLeader;
+exports.NoLeader = NoLeader;
+exports.Unavailable = Unavailable;
+exports.SequenceTooOld = SequenceTooOld;
+exports.AuthFailed = AuthFailed;
+exports.AccessDenied = AccessDenied;
+exports.VersionUnsupported = VersionUnsupported;
+exports.LeaseCapReached = LeaseCapReached;
+exports.Paused = Paused;
+exports.UnknownOutcome = UnknownOutcome;
+exports.Internal = Internal;
+exports.QueueNotEmpty = QueueNotEmpty;
+exports.Conflict = Conflict;
+exports.ProtocolError = ProtocolError;
+exports.Unsupported = Unsupported;
+exports.Timeout = Timeout;
+exports.Closed = Closed;
+exports.IoError = IoError;
+exports.Corrupt = Corrupt;
+exports.NoSpace = NoSpace;
+exports.NotFound = NotFound;
+exports.VersionMismatch = VersionMismatch;
+exports.InUse = InUse;
+exports.PushTargetChanged = PushTargetChanged;
+exports.Frozen = Frozen;
+exports.AlreadyDecided = AlreadyDecided;
+exports.ForceRequired = ForceRequired;
+exports.NoSubscriber = NoSubscriber;
+exports.HasDependents = HasDependents;
+exports.BundleEnded = BundleEnded;

@@ -105,7 +105,5 @@ const LEVEL_TABLES = [
     [[902, "stuck", 8, 8, 0]],
 ];
 
-module.exports = {
-  LEVEL_NEEDED,
-  LEVEL_TABLES,
-};
+exports.LEVEL_NEEDED = LEVEL_NEEDED;
+exports.LEVEL_TABLES = LEVEL_TABLES;

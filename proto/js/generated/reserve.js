@@ -43,9 +43,7 @@ const WITH_OVERFILL = new Set([
   Op.TOPIC_PREPARE.number,
 ]);
 
-module.exports = {
-  NO_ROOM,
-  OUTAGE,
-  WITH_RESERVE,
-  WITH_OVERFILL,
-};
+exports.NO_ROOM = NO_ROOM;
+exports.OUTAGE = OUTAGE;
+exports.WITH_RESERVE = WITH_RESERVE;
+exports.WITH_OVERFILL = WITH_OVERFILL;

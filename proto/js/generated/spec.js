@@ -3898,221 +3898,219 @@ const repeatIsCertain = ({ op, fields }, status) => {
   }
 };
 
-module.exports = {
-  BLANK,
-  errorRecord,
-  helloRecord,
-  nodeStatusRecord,
-  authStartRecord,
-  authContinueRecord,
-  authTokenRecord,
-  connectionListRecord,
-  connectionCloseRecord,
-  queueCreateRecord,
-  queueSetRecord,
-  queueShowRecord,
-  queueListRecord,
-  queueDeleteRecord,
-  queuePurgeRecord,
-  pauseRecord,
-  queueHistoryRecord,
-  queueSearchRecord,
-  queueContentsRecord,
-  sessionOpenRecord,
-  sendEntryRecord,
-  sendRecord,
-  receiveRecord,
-  settleEntryRecord,
-  settleRecord,
-  kickRecord,
-  peekRecord,
-  statsRecord,
-  modifyRecord,
-  getRecord,
-  scheduleCountRecord,
-  cancelRecord,
-  txItemRecord,
-  txRecord,
-  heartbeatRecord,
-  replayRecord,
-  publishRecord,
-  subscribeRecord,
-  creditRecord,
-  unsubscribeRecord,
-  reclaimRecord,
-  topicSkipRecord,
-  topicHistoryRecord,
-  memberAddRecord,
-  memberRemoveRecord,
-  memberPromoteRecord,
-  transferRecord,
-  noopRecord,
-  backupRecord,
-  backupReadRecord,
-  logReadRecord,
-  topicCreateRecord,
-  topicDeleteRecord,
-  topicShowRecord,
-  topicListRecord,
-  topicSubscribeRecord,
-  topicUnsubscribeRecord,
-  redriveStartRecord,
-  redriveControlRecord,
-  redriveListRecord,
-  topicLabelRecord,
-  recurSetRecord,
-  recurRemoveRecord,
-  recurListRecord,
-  policySetRecord,
-  policyListRecord,
-  sessionCloseRecord,
-  receiveCancelRecord,
-  queueGroupsRecord,
-  queuePurgeGroupRecord,
-  userSetRecord,
-  userRemoveRecord,
-  userListRecord,
-  tokenCreateRecord,
-  tokenRevokeRecord,
-  tokenListRecord,
-  grantSetRecord,
-  grantListRecord,
-  userLimitRecord,
-  grantDependentsRecord,
-  topicRecallRecord,
-  signInSetRecord,
-  pushSetRecord,
-  pushRemoveRecord,
-  pushControlRecord,
-  pushListRecord,
-  pushReportEntryRecord,
-  pushReportRecord,
-  topicPrepareRecord,
-  topicDecideRecord,
-  topicCheckRecord,
-  topicPeekRecord,
-  topicModifyRecord,
-  topicSetRecord,
-  explainRecord,
-  failedListRecord,
-  failedEntryRecord,
-  failedRetryRecord,
-  failedDeleteRecord,
-  freezeRecord,
-  thawRecord,
-  clusterRecoverRecord,
-  retryingListRecord,
-  retryingChangeRecord,
-  recurRunRecord,
-  topicSearchRecord,
-  frozenListRecord,
-  frozenExportRecord,
-  recoverRecord,
-  jobStatusRecord,
-  jobWaitRecord,
-  jobListRecord,
-  bundleOpenRecord,
-  bundleCloseRecord,
-  bundleCancelRecord,
-  bundleShowRecord,
-  bundleListRecord,
-  bundleReleaseRecord,
-  queueResumeGroupRecord,
-  queueKindsRecord,
-  receiveWithdrawRecord,
-  helloReplyRecord,
-  memberRecord,
-  nodeSampleRecord,
-  nodeStatusReplyRecord,
-  authReplyRecord,
-  connectionUseRecord,
-  connectionInfoRecord,
-  connectionListReplyRecord,
-  queueCreateReplyRecord,
-  queueInfoRecord,
-  queueListReplyRecord,
-  countReplyRecord,
-  sampleRecord,
-  queueHistoryReplyRecord,
-  priorityCountRecord,
-  queueContentsReplyRecord,
-  sessionOpenReplyRecord,
-  sendResultRecord,
-  sendReplyRecord,
-  deadLetterRecord,
-  messageRecord,
-  receiveReplyRecord,
-  settleResultRecord,
-  settleReplyRecord,
-  modifyReplyRecord,
-  bucketRecord,
-  scheduleCountReplyRecord,
-  txResultRecord,
-  txReplyRecord,
-  lostRecord,
-  heartbeatReplyRecord,
-  publishResultRecord,
-  publishReplyRecord,
-  cancelledJobRecord,
-  subscribeReplyRecord,
-  backupReplyRecord,
-  backupReadReplyRecord,
-  logReadReplyRecord,
-  existedReplyRecord,
-  subscriptionRecord,
-  topicInfoRecord,
-  topicListReplyRecord,
-  redriveInfoRecord,
-  redriveListReplyRecord,
-  recurSetReplyRecord,
-  recurInfoRecord,
-  recurListReplyRecord,
-  policySetReplyRecord,
-  policyInfoRecord,
-  policyListReplyRecord,
-  groupInfoRecord,
-  queueGroupsReplyRecord,
-  userInfoRecord,
-  userListReplyRecord,
-  tokenInfoRecord,
-  tokenListReplyRecord,
-  grantInfoRecord,
-  grantListReplyRecord,
-  dependentRecord,
-  grantDependentsReplyRecord,
-  pushSetReplyRecord,
-  pushControlReplyRecord,
-  pushGatewayRecord,
-  pushTargetRecord,
-  pushListReplyRecord,
-  topicPrepareReplyRecord,
-  topicDecideReplyRecord,
-  unservedKindRecord,
-  explainReplyRecord,
-  errorCountRecord,
-  failedListReplyRecord,
-  failedReplyRecord,
-  clusterRecoverReplyRecord,
-  recurRunReplyRecord,
-  topicSearchReplyRecord,
-  frozenInfoRecord,
-  frozenListReplyRecord,
-  frozenExportReplyRecord,
-  recoverReplyRecord,
-  jobAttemptRecord,
-  jobRecord,
-  jobReplyRecord,
-  jobListReplyRecord,
-  bundleInfoRecord,
-  bundlePartRecord,
-  bundleReplyRecord,
-  bundleListReplyRecord,
-  kindInfoRecord,
-  queueKindsReplyRecord,
-  Op,
-  publicOperations,
-  Limit,
-  durationAttributes,
-  repeatSucceeded,
-  repeatIsCertain,
-};
+exports.BLANK = BLANK;
+exports.errorRecord = errorRecord;
+exports.helloRecord = helloRecord;
+exports.nodeStatusRecord = nodeStatusRecord;
+exports.authStartRecord = authStartRecord;
+exports.authContinueRecord = authContinueRecord;
+exports.authTokenRecord = authTokenRecord;
+exports.connectionListRecord = connectionListRecord;
+exports.connectionCloseRecord = connectionCloseRecord;
+exports.queueCreateRecord = queueCreateRecord;
+exports.queueSetRecord = queueSetRecord;
+exports.queueShowRecord = queueShowRecord;
+exports.queueListRecord = queueListRecord;
+exports.queueDeleteRecord = queueDeleteRecord;
+exports.queuePurgeRecord = queuePurgeRecord;
+exports.pauseRecord = pauseRecord;
+exports.queueHistoryRecord = queueHistoryRecord;
+exports.queueSearchRecord = queueSearchRecord;
+exports.queueContentsRecord = queueContentsRecord;
+exports.sessionOpenRecord = sessionOpenRecord;
+exports.sendEntryRecord = sendEntryRecord;
+exports.sendRecord = sendRecord;
+exports.receiveRecord = receiveRecord;
+exports.settleEntryRecord = settleEntryRecord;
+exports.settleRecord = settleRecord;
+exports.kickRecord = kickRecord;
+exports.peekRecord = peekRecord;
+exports.statsRecord = statsRecord;
+exports.modifyRecord = modifyRecord;
+exports.getRecord = getRecord;
+exports.scheduleCountRecord = scheduleCountRecord;
+exports.cancelRecord = cancelRecord;
+exports.txItemRecord = txItemRecord;
+exports.txRecord = txRecord;
+exports.heartbeatRecord = heartbeatRecord;
+exports.replayRecord = replayRecord;
+exports.publishRecord = publishRecord;
+exports.subscribeRecord = subscribeRecord;
+exports.creditRecord = creditRecord;
+exports.unsubscribeRecord = unsubscribeRecord;
+exports.reclaimRecord = reclaimRecord;
+exports.topicSkipRecord = topicSkipRecord;
+exports.topicHistoryRecord = topicHistoryRecord;
+exports.memberAddRecord = memberAddRecord;
+exports.memberRemoveRecord = memberRemoveRecord;
+exports.memberPromoteRecord = memberPromoteRecord;
+exports.transferRecord = transferRecord;
+exports.noopRecord = noopRecord;
+exports.backupRecord = backupRecord;
+exports.backupReadRecord = backupReadRecord;
+exports.logReadRecord = logReadRecord;
+exports.topicCreateRecord = topicCreateRecord;
+exports.topicDeleteRecord = topicDeleteRecord;
+exports.topicShowRecord = topicShowRecord;
+exports.topicListRecord = topicListRecord;
+exports.topicSubscribeRecord = topicSubscribeRecord;
+exports.topicUnsubscribeRecord = topicUnsubscribeRecord;
+exports.redriveStartRecord = redriveStartRecord;
+exports.redriveControlRecord = redriveControlRecord;
+exports.redriveListRecord = redriveListRecord;
+exports.topicLabelRecord = topicLabelRecord;
+exports.recurSetRecord = recurSetRecord;
+exports.recurRemoveRecord = recurRemoveRecord;
+exports.recurListRecord = recurListRecord;
+exports.policySetRecord = policySetRecord;
+exports.policyListRecord = policyListRecord;
+exports.sessionCloseRecord = sessionCloseRecord;
+exports.receiveCancelRecord = receiveCancelRecord;
+exports.queueGroupsRecord = queueGroupsRecord;
+exports.queuePurgeGroupRecord = queuePurgeGroupRecord;
+exports.userSetRecord = userSetRecord;
+exports.userRemoveRecord = userRemoveRecord;
+exports.userListRecord = userListRecord;
+exports.tokenCreateRecord = tokenCreateRecord;
+exports.tokenRevokeRecord = tokenRevokeRecord;
+exports.tokenListRecord = tokenListRecord;
+exports.grantSetRecord = grantSetRecord;
+exports.grantListRecord = grantListRecord;
+exports.userLimitRecord = userLimitRecord;
+exports.grantDependentsRecord = grantDependentsRecord;
+exports.topicRecallRecord = topicRecallRecord;
+exports.signInSetRecord = signInSetRecord;
+exports.pushSetRecord = pushSetRecord;
+exports.pushRemoveRecord = pushRemoveRecord;
+exports.pushControlRecord = pushControlRecord;
+exports.pushListRecord = pushListRecord;
+exports.pushReportEntryRecord = pushReportEntryRecord;
+exports.pushReportRecord = pushReportRecord;
+exports.topicPrepareRecord = topicPrepareRecord;
+exports.topicDecideRecord = topicDecideRecord;
+exports.topicCheckRecord = topicCheckRecord;
+exports.topicPeekRecord = topicPeekRecord;
+exports.topicModifyRecord = topicModifyRecord;
+exports.topicSetRecord = topicSetRecord;
+exports.explainRecord = explainRecord;
+exports.failedListRecord = failedListRecord;
+exports.failedEntryRecord = failedEntryRecord;
+exports.failedRetryRecord = failedRetryRecord;
+exports.failedDeleteRecord = failedDeleteRecord;
+exports.freezeRecord = freezeRecord;
+exports.thawRecord = thawRecord;
+exports.clusterRecoverRecord = clusterRecoverRecord;
+exports.retryingListRecord = retryingListRecord;
+exports.retryingChangeRecord = retryingChangeRecord;
+exports.recurRunRecord = recurRunRecord;
+exports.topicSearchRecord = topicSearchRecord;
+exports.frozenListRecord = frozenListRecord;
+exports.frozenExportRecord = frozenExportRecord;
+exports.recoverRecord = recoverRecord;
+exports.jobStatusRecord = jobStatusRecord;
+exports.jobWaitRecord = jobWaitRecord;
+exports.jobListRecord = jobListRecord;
+exports.bundleOpenRecord = bundleOpenRecord;
+exports.bundleCloseRecord = bundleCloseRecord;
+exports.bundleCancelRecord = bundleCancelRecord;
+exports.bundleShowRecord = bundleShowRecord;
+exports.bundleListRecord = bundleListRecord;
+exports.bundleReleaseRecord = bundleReleaseRecord;
+exports.queueResumeGroupRecord = queueResumeGroupRecord;
+exports.queueKindsRecord = queueKindsRecord;
+exports.receiveWithdrawRecord = receiveWithdrawRecord;
+exports.helloReplyRecord = helloReplyRecord;
+exports.memberRecord = memberRecord;
+exports.nodeSampleRecord = nodeSampleRecord;
+exports.nodeStatusReplyRecord = nodeStatusReplyRecord;
+exports.authReplyRecord = authReplyRecord;
+exports.connectionUseRecord = connectionUseRecord;
+exports.connectionInfoRecord = connectionInfoRecord;
+exports.connectionListReplyRecord = connectionListReplyRecord;
+exports.queueCreateReplyRecord = queueCreateReplyRecord;
+exports.queueInfoRecord = queueInfoRecord;
+exports.queueListReplyRecord = queueListReplyRecord;
+exports.countReplyRecord = countReplyRecord;
+exports.sampleRecord = sampleRecord;
+exports.queueHistoryReplyRecord = queueHistoryReplyRecord;
+exports.priorityCountRecord = priorityCountRecord;
+exports.queueContentsReplyRecord = queueContentsReplyRecord;
+exports.sessionOpenReplyRecord = sessionOpenReplyRecord;
+exports.sendResultRecord = sendResultRecord;
+exports.sendReplyRecord = sendReplyRecord;
+exports.deadLetterRecord = deadLetterRecord;
+exports.messageRecord = messageRecord;
+exports.receiveReplyRecord = receiveReplyRecord;
+exports.settleResultRecord = settleResultRecord;
+exports.settleReplyRecord = settleReplyRecord;
+exports.modifyReplyRecord = modifyReplyRecord;
+exports.bucketRecord = bucketRecord;
+exports.scheduleCountReplyRecord = scheduleCountReplyRecord;
+exports.txResultRecord = txResultRecord;
+exports.txReplyRecord = txReplyRecord;
+exports.lostRecord = lostRecord;
+exports.heartbeatReplyRecord = heartbeatReplyRecord;
+exports.publishResultRecord = publishResultRecord;
+exports.publishReplyRecord = publishReplyRecord;
+exports.cancelledJobRecord = cancelledJobRecord;
+exports.subscribeReplyRecord = subscribeReplyRecord;
+exports.backupReplyRecord = backupReplyRecord;
+exports.backupReadReplyRecord = backupReadReplyRecord;
+exports.logReadReplyRecord = logReadReplyRecord;
+exports.existedReplyRecord = existedReplyRecord;
+exports.subscriptionRecord = subscriptionRecord;
+exports.topicInfoRecord = topicInfoRecord;
+exports.topicListReplyRecord = topicListReplyRecord;
+exports.redriveInfoRecord = redriveInfoRecord;
+exports.redriveListReplyRecord = redriveListReplyRecord;
+exports.recurSetReplyRecord = recurSetReplyRecord;
+exports.recurInfoRecord = recurInfoRecord;
+exports.recurListReplyRecord = recurListReplyRecord;
+exports.policySetReplyRecord = policySetReplyRecord;
+exports.policyInfoRecord = policyInfoRecord;
+exports.policyListReplyRecord = policyListReplyRecord;
+exports.groupInfoRecord = groupInfoRecord;
+exports.queueGroupsReplyRecord = queueGroupsReplyRecord;
+exports.userInfoRecord = userInfoRecord;
+exports.userListReplyRecord = userListReplyRecord;
+exports.tokenInfoRecord = tokenInfoRecord;
+exports.tokenListReplyRecord = tokenListReplyRecord;
+exports.grantInfoRecord = grantInfoRecord;
+exports.grantListReplyRecord = grantListReplyRecord;
+exports.dependentRecord = dependentRecord;
+exports.grantDependentsReplyRecord = grantDependentsReplyRecord;
+exports.pushSetReplyRecord = pushSetReplyRecord;
+exports.pushControlReplyRecord = pushControlReplyRecord;
+exports.pushGatewayRecord = pushGatewayRecord;
+exports.pushTargetRecord = pushTargetRecord;
+exports.pushListReplyRecord = pushListReplyRecord;
+exports.topicPrepareReplyRecord = topicPrepareReplyRecord;
+exports.topicDecideReplyRecord = topicDecideReplyRecord;
+exports.unservedKindRecord = unservedKindRecord;
+exports.explainReplyRecord = explainReplyRecord;
+exports.errorCountRecord = errorCountRecord;
+exports.failedListReplyRecord = failedListReplyRecord;
+exports.failedReplyRecord = failedReplyRecord;
+exports.clusterRecoverReplyRecord = clusterRecoverReplyRecord;
+exports.recurRunReplyRecord = recurRunReplyRecord;
+exports.topicSearchReplyRecord = topicSearchReplyRecord;
+exports.frozenInfoRecord = frozenInfoRecord;
+exports.frozenListReplyRecord = frozenListReplyRecord;
+exports.frozenExportReplyRecord = frozenExportReplyRecord;
+exports.recoverReplyRecord = recoverReplyRecord;
+exports.jobAttemptRecord = jobAttemptRecord;
+exports.jobRecord = jobRecord;
+exports.jobReplyRecord = jobReplyRecord;
+exports.jobListReplyRecord = jobListReplyRecord;
+exports.bundleInfoRecord = bundleInfoRecord;
+exports.bundlePartRecord = bundlePartRecord;
+exports.bundleReplyRecord = bundleReplyRecord;
+exports.bundleListReplyRecord = bundleListReplyRecord;
+exports.kindInfoRecord = kindInfoRecord;
+exports.queueKindsReplyRecord = queueKindsReplyRecord;
+exports.Op = Op;
+exports.publicOperations = publicOperations;
+exports.Limit = Limit;
+exports.durationAttributes = durationAttributes;
+exports.repeatSucceeded = repeatSucceeded;
+exports.repeatIsCertain = repeatIsCertain;

@@ -90,4 +90,6 @@ class Bundle {
   }
 }
 
-module.exports = { Bundle, countsIn, toBundleStatus };
+exports.Bundle = Bundle;
+exports.countsIn = countsIn;
+exports.toBundleStatus = toBundleStatus;

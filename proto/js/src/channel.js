@@ -47,14 +47,16 @@ function append(waiting, notice) {
  * Returns the function that sends a notice.
  * @template Incoming
  * @template {Command | Report} Outgoing
- * @param {import("node:worker_threads").MessagePort | import("node:worker_threads").Worker} port
+ * @param {object} port a worker thread, or its parent's port
+ * @param {(event: "message", listener: (notices: Incoming[]) => void) => unknown} port.on
+ * @param {(notices: Outgoing[]) => void} port.postMessage
  * @param {(notice: Incoming) => void} receive
  * @returns {(notice: Outgoing, urgency?: Urgency) => void}
  */
 function openChannel(port, receive) {
   /** @type {Outgoing[]} */
   const waiting = [];
-  port.on("message", (/** @type {Incoming[]} */ notices) => notices.forEach(receive));
+  port.on("message", (notices) => notices.forEach(receive));
   let urgent = false;
   const flush = () => {
     urgent = false;
@@ -76,4 +78,4 @@ function openChannel(port, receive) {
   };
 }
 
-module.exports = { openChannel };
+exports.openChannel = openChannel;

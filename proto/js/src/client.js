@@ -61,4 +61,4 @@ class Client {
   }
 }
 
-module.exports = { Client };
+exports.Client = Client;

@@ -205,4 +205,8 @@ function decode(table, reader) {
   return fields;
 }
 
-module.exports = { msgpack, isObject, encode, blank, decode };
+exports.msgpack = msgpack;
+exports.isObject = isObject;
+exports.encode = encode;
+exports.blank = blank;
+exports.decode = decode;

@@ -90,4 +90,4 @@ class Delivery {
   }
 }
 
-module.exports = { Delivery };
+exports.Delivery = Delivery;

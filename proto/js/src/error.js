@@ -61,4 +61,6 @@ class HandlersAbandoned extends Error {
   }
 }
 
-module.exports = { batchError, HandlersAbandoned, HoldfastError };
+exports.batchError = batchError;
+exports.HandlersAbandoned = HandlersAbandoned;
+exports.HoldfastError = HoldfastError;

@@ -82,4 +82,6 @@ async function finished(engine, queue, { state, limit = 100, signal, ...options 
   return jobs;
 }
 
-module.exports = { status, wait, finished };
+exports.status = status;
+exports.wait = wait;
+exports.finished = finished;

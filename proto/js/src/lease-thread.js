@@ -108,4 +108,4 @@ class LeaseThread {
   }
 }
 
-module.exports = { LeaseThread };
+exports.LeaseThread = LeaseThread;

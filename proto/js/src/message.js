@@ -234,4 +234,4 @@ class Message {
   }
 }
 
-module.exports = { Message };
+exports.Message = Message;

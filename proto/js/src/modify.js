@@ -47,4 +47,5 @@ async function modify(call, kind, target) {
   return { count, left, explanation };
 }
 
-module.exports = { checkTarget, modify };
+exports.checkTarget = checkTarget;
+exports.modify = modify;

@@ -127,4 +127,4 @@ function tracing(provider = trace.getTracerProvider()) {
   };
 }
 
-module.exports = { tracing };
+exports.tracing = tracing;

@@ -136,4 +136,9 @@ function produce(engine, op, fields, messages, signal) {
   });
 }
 
-module.exports = { stringify, withContent, toEntry, hooked, produce, sendResult };
+exports.stringify = stringify;
+exports.withContent = withContent;
+exports.toEntry = toEntry;
+exports.hooked = hooked;
+exports.produce = produce;
+exports.sendResult = sendResult;

@@ -103,4 +103,9 @@ function overdueReason(policy, tag) {
   return `the handler exceeded ${name} (${limit % 1000 === 0 ? `${limit / 1000}s` : `${limit}ms`})`;
 }
 
-module.exports = { isLastTry, knownKinds, overdueReason, resolvePolicy, timeLimit, tries };
+exports.isLastTry = isLastTry;
+exports.knownKinds = knownKinds;
+exports.overdueReason = overdueReason;
+exports.resolvePolicy = resolvePolicy;
+exports.timeLimit = timeLimit;
+exports.tries = tries;

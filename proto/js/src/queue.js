@@ -226,4 +226,4 @@ class Queue {
   }
 }
 
-module.exports = { Queue };
+exports.Queue = Queue;

@@ -219,4 +219,4 @@ class Reader {
   }
 }
 
-module.exports = { Reader };
+exports.Reader = Reader;

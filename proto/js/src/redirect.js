@@ -71,4 +71,7 @@ function removeTestNode(address) {
   }
 }
 
-module.exports = { addTestNode, followTestNodes, redirected, removeTestNode };
+exports.addTestNode = addTestNode;
+exports.followTestNodes = followTestNodes;
+exports.redirected = redirected;
+exports.removeTestNode = removeTestNode;

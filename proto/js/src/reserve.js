@@ -113,4 +113,6 @@ const roomFields = (op, { reserve, overfill }) => ({
  */
 const handlersRoom = (op) => (currentAllowance.getStore() ? roomFields(op, { reserve: true, overfill: true }) : {});
 
-module.exports = { Allowance, currentAllowance, handlersRoom };
+exports.Allowance = Allowance;
+exports.currentAllowance = currentAllowance;
+exports.handlersRoom = handlersRoom;

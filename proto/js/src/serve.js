@@ -46,4 +46,4 @@ async function serve(workers, { signal, ...rest } = {}) {
   }
 }
 
-module.exports = { serve };
+exports.serve = serve;

@@ -103,4 +103,6 @@ function resolveSettings(options) {
   };
 }
 
-module.exports = { splitAddress, renewTls, resolveSettings };
+exports.splitAddress = splitAddress;
+exports.renewTls = renewTls;
+exports.resolveSettings = resolveSettings;

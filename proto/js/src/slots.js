@@ -57,4 +57,5 @@ class Slots {
   }
 }
 
-module.exports = { Progress, Slots };
+exports.Progress = Progress;
+exports.Slots = Slots;

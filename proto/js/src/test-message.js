@@ -41,4 +41,5 @@ function resultOf(message) {
   return result && Buffer.from(result);
 }
 
-module.exports = { makeMessage, resultOf };
+exports.makeMessage = makeMessage;
+exports.resultOf = resultOf;

@@ -104,7 +104,7 @@ class Resetter {
    * @param {string} queue
    */
   async #endMessages(queue) {
-    for (let count = PAGE; count === PAGE; ) {
+    for (let count = PAGE; count === PAGE;) {
       const { messages } = await this.#ops.peek({ queue, state: MessageState.LEASED, limit: PAGE });
       count = messages.length;
       for (const { id } of messages) {
@@ -154,4 +154,4 @@ class Resetter {
   }
 }
 
-module.exports = { Resetter };
+exports.Resetter = Resetter;

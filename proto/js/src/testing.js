@@ -208,4 +208,6 @@ async function startServer() {
   };
 }
 
-module.exports = { makeMessage, resultOf, startServer };
+exports.makeMessage = makeMessage;
+exports.resultOf = resultOf;
+exports.startServer = startServer;

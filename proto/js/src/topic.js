@@ -101,4 +101,4 @@ class Topic {
   }
 }
 
-module.exports = { Topic };
+exports.Topic = Topic;

@@ -2,7 +2,6 @@
 
 "use strict";
 
-const { isNativeError } = require("#platform").types;
 const { inspect } = require("#platform").util;
 const { InvalidArgument } = require("../generated/errors.js");
 
@@ -70,7 +69,7 @@ function resultsDropped(queue) {
  * @param {unknown} value
  * @returns {value is Error}
  */
-const isError = (value) => isNativeError(value) || value instanceof Error;
+const isError = (value) => Error.isError(value) || value instanceof Error;
 
 /** @param {unknown} error */
 function describe(error) {
@@ -96,4 +95,12 @@ function wordFor(values, number) {
   return name.toLowerCase().replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 }
 
-module.exports = { invalid, milliseconds, rejectUnknown, choose, wordFor, resultsDropped, isError, describe, asBuffer };
+exports.invalid = invalid;
+exports.milliseconds = milliseconds;
+exports.rejectUnknown = rejectUnknown;
+exports.choose = choose;
+exports.wordFor = wordFor;
+exports.resultsDropped = resultsDropped;
+exports.isError = isError;
+exports.describe = describe;
+exports.asBuffer = asBuffer;

@@ -135,4 +135,10 @@ function verdictOf(error) {
     : { kind: SettleKind.REJECT, reason };
 }
 
-module.exports = { Retry, Later, Reject, attempt, findVerdict, isVerdict, verdictOf };
+exports.Retry = Retry;
+exports.Later = Later;
+exports.Reject = Reject;
+exports.attempt = attempt;
+exports.findVerdict = findVerdict;
+exports.isVerdict = isVerdict;
+exports.verdictOf = verdictOf;

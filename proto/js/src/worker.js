@@ -260,4 +260,4 @@ class Worker {
   }
 }
 
-module.exports = { Worker };
+exports.Worker = Worker;

@@ -50,8 +50,8 @@ def module_file(name: str, parts: list[str]) -> Output:
     """A CommonJS module that exports each declaration marked with `export`."""
     marked = re.compile(r"^export (?=(?:const|class) (\w+))", re.MULTILINE)
     text = "\n".join(parts)
-    names = "".join(f"  {found},\n" for found in marked.findall(text))
-    return js_file(name, ['"use strict";\n', marked.sub("", text), f"module.exports = {{\n{names}}};\n"])
+    names = "".join(f"exports.{found} = {found};\n" for found in marked.findall(text))
+    return js_file(name, ['"use strict";\n', marked.sub("", text), names])
 
 
 def comment(markdown: str, indent: str = "") -> str:

@@ -4,8 +4,17 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
-import { Client, Closed, ForceRequired, InvalidArgument, Later, MessageState, QueueExists } from "holdfast-client";
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
+import {
+  Client,
+  Closed,
+  ForceRequired,
+  InvalidArgument,
+  Jobs,
+  Later,
+  MessageState,
+  QueueExists,
+} from "holdfast-client";
 import { tracing } from "holdfast-client/otel";
 import { startServer } from "holdfast-client/testing";
 import { scenario, until } from "./scenario.js";
@@ -139,7 +148,7 @@ scenario("close waits for sends, and releases a cancelled handler's message", {}
 
 scenario("a second delivery links to its send", {}, async (_, server) => {
   const exporter = new InMemorySpanExporter();
-  const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] });
   const client = new Client({ cluster: server.address, hooks: tracing(provider) });
   await client.tx({ send: [{ queue: "q", body: "x" }] });
   await new Promise((done) => {
@@ -149,8 +158,15 @@ scenario("a second delivery links to its send", {}, async (_, server) => {
   await provider.forceFlush();
   const [send, first, second] = exporter.getFinishedSpans();
   const { spanId } = send.spanContext();
-  assert.deepEqual([send.name, first.name, first.parentSpanId, first.status.code], ["send q", "process q", spanId, 0]);
-  assert.deepEqual([second.parentSpanId, second.links[0].context.spanId], [undefined, spanId]);
+  assert.deepEqual([send.name, first.name, first.status.code], ["send q", "process q", 0]);
+  assert.equal(first.parentSpanContext.spanId, spanId);
+  assert.deepEqual([second.parentSpanContext?.spanId, second.links[0].context.spanId], [undefined, spanId]);
+});
+
+test("a kind keeps its priority if the option is undefined", () => {
+  const kind = new Jobs().kind("urgent", { priority: 2 });
+  const priorityWith = (priority) => kind.job({}, { priority }).priority;
+  assert.deepEqual([priorityWith(undefined), priorityWith(9)], [2, 9]);
 });
 
 test("a missing holdfastd is explained", async (t) => {

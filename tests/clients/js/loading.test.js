@@ -9,8 +9,6 @@ import { scenario } from "./scenario.js";
 
 const tools = process.env.HOLDFAST_TOOLS;
 const esbuild = createRequire(`${tools}/js-hosts/`)("esbuild");
-// Node.js 18 cannot require an ES module, and has no such flag.
-const LIKE_NODE_18 = process.features.require_module ? ["--no-experimental-require-module"] : [];
 
 /** Writes a CommonJS project. It finds the package in the folder above. */
 function project(folder, files) {
@@ -22,7 +20,7 @@ function project(folder, files) {
 
 /** Returns the output of a program, which must exit with `status`. */
 function node(cwd, args, status = 0) {
-  const result = spawnSync(process.execPath, [...LIKE_NODE_18, ...args], { cwd, encoding: "utf8", timeout: 110_000 });
+  const result = spawnSync(process.execPath, args, { cwd, encoding: "utf8", timeout: 110_000 });
   assert.equal(result.status, status, result.stdout + result.stderr);
   return result.stdout + result.stderr;
 }
@@ -117,7 +115,7 @@ test("TypeScript in a CommonJS project", () => {
     import { startServer } from "holdfast-client/testing";
     console.log(new Client().queue("q").name, QueueFull.code > 0, typeof startServer);`;
   project("typescript", { "main.ts": program });
-  const options = ["--strict", "--module", "node16", "--types", "node", "--skipLibCheck", "main.ts"];
+  const options = ["--strict", "--module", "nodenext", "--types", "node", "--skipLibCheck", "main.ts"];
   node("typescript", [`${tools}/js-client/node_modules/typescript/bin/tsc`, ...options]);
   assert.equal(node("typescript", ["main.js"]), "q true function\n");
 });

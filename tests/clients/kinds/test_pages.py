@@ -16,7 +16,11 @@ PYTEST = [sys.executable, "-m", "pytest", "-p", "holdfast_client._pytest_plugin"
 # For each page: the commands that build the shop, run it, and test it.
 SHOPS = {
     "python": (["env", f"MYPYPATH={ROOT}/proto/python", *MYPY, "shop.py"], [sys.executable, "-u", "shop.py"], PYTEST),
-    "typescript": ([*TSC, "shop.mts", "shop.test.mts"], ["node", "shop.mjs"], ["node", "shop.test.mjs"]),
+    "typescript": (
+        [*TSC, "--allowImportingTsExtensions", "shop.mts", "shop.test.mts"],
+        ["node", "shop.mts"],
+        ["node", "--test"],
+    ),
     "go": (["go", "build", "-o", "shop", "."], ["./shop"], ["go", "test"]),
     "java": (
         ["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", CLASS_PATH, "Shop.java", "ShopTest.java"],

@@ -17,14 +17,14 @@ from conftest import BUILT, CLASS_PATH, HERE, JAVA, TOOLS
 
 CLIENT = HERE.parents[2] / "proto/python"
 TSC = ["node", TOOLS / "js-client/node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--types", "node"]
-TSC += ["--module", "nodenext", "--target", "es2022"]
+TSC += ["--module", "nodenext", "--target", "es2026", "--noEmit"]
 MYPY = [TOOLS / "python-linters/bin/mypy", "--strict", "--python-executable", sys.executable, "--follow-imports"]
 MYPY += ["silent", "--cache-dir", TOOLS / "python-linters/cache"]
 PYRIGHT = ["node", TOOLS / "type-checkers/node_modules/pyright/index.js", "--pythonpath", sys.executable]
 CHECKERS = {
     "mypy": (HERE / "python/mistakes.py", MYPY),
     "pyright": (HERE / "python/mistakes.py", PYRIGHT),
-    "tsc": (BUILT / "mistakes.mts", [*TSC, "--noEmit"]),
+    "tsc": (BUILT / "mistakes.mts", TSC),
     "javac": (HERE / "java/Mistakes.java", ["javac", "-J-XX:TieredStopAtLevel=1", "-d", BUILT, "-cp", CLASS_PATH]),
     "go": (HERE / "go/mistakes.go", ["go", "build", "-o", BUILT / "never", "-gcflags=-e", "application.go"]),
 }

@@ -32,7 +32,6 @@ def send(queue: str, body: str = "1") -> str:
     return f"holdfast queue ensure {queue}; holdfast send {queue} '{body}'"
 
 
-TSC = '"$TOOLS/js-client/node_modules/typescript/bin/tsc" --noCheck --module nodenext --target es2022 main.mts'
 JS_CLIENT = (
     'mkdir node_modules; cp -r "$ROOT/proto/js" node_modules/holdfast-client; '
     'ln -s "$TOOLS/js-client/node_modules/msgpackr" node_modules'
@@ -73,7 +72,7 @@ def usual_program(sample: Sample) -> Program | None:
     if sample.language == "js" and '"holdfast-client"' in sample.text:
         return Program("js", "node main.mjs", {"main.mjs": sample.text}, JS_CLIENT)
     if sample.language == "typescript" and re.search(r"new Client\(\)", sample.text):
-        return Program("js", "node main.mjs", {"main.mts": sample.text}, f"{JS_CLIENT}; node {TSC}")
+        return Program("js", "node main.mts", {"main.mts": sample.text}, JS_CLIENT)
     if sample.language == "go" and "package main" in sample.text:
         return Program("go", "./shop", {"main.go": sample.text}, GO)
     if sample.language == "java" and (main := re.search(r"public class (\w+)", sample.text)):

@@ -1,14 +1,15 @@
 // A producer and a worker with jackd: every job is done, and no call throws.
 //
 // usage: node day.js HOST:PORT      prints "half" when half of the jobs are done
-const Jackd = require("jackd");
+const { JackdClient } = require("jackd");
 
 const JOBS = 300;
 
 async function open() {
   const [host, port] = process.argv[2].split(":");
-  const client = new Jackd();
-  await client.connect({ host, port: Number(port) });
+  // A reconnection would hide a connection that the gateway has dropped.
+  const client = new JackdClient({ host, port: Number(port), autoconnect: false, autoReconnect: false });
+  await client.connect();
   await client.use("day-js");
   await client.watch("day-js");
   return client;

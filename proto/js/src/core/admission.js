@@ -68,4 +68,4 @@ class Admission {
   }
 }
 
-module.exports = { Admission };
+exports.Admission = Admission;

@@ -130,4 +130,10 @@ class Call {
   }
 }
 
-module.exports = { EXCUSED, ignore, lacksRoom, rejection, backoff, after, Call };
+exports.EXCUSED = EXCUSED;
+exports.ignore = ignore;
+exports.lacksRoom = lacksRoom;
+exports.rejection = rejection;
+exports.backoff = backoff;
+exports.after = after;
+exports.Call = Call;

@@ -756,4 +756,4 @@ class Consumer {
   }
 }
 
-module.exports = { Consumer };
+exports.Consumer = Consumer;

@@ -362,4 +362,4 @@ class Dispatcher {
   }
 }
 
-module.exports = { Dispatcher };
+exports.Dispatcher = Dispatcher;

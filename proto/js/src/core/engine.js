@@ -143,4 +143,4 @@ class Engine {
   }
 }
 
-module.exports = { Engine };
+exports.Engine = Engine;

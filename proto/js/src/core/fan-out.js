@@ -27,4 +27,4 @@ class FanOut {
   }
 }
 
-module.exports = { FanOut };
+exports.FanOut = FanOut;

@@ -366,4 +366,4 @@ class Finder {
   }
 }
 
-module.exports = { Finder };
+exports.Finder = Finder;

@@ -69,4 +69,5 @@ class FrameReader {
   }
 }
 
-module.exports = { encodeFrame, FrameReader };
+exports.encodeFrame = encodeFrame;
+exports.FrameReader = FrameReader;

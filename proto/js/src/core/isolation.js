@@ -189,4 +189,5 @@ class Isolation {
   }
 }
 
-module.exports = { Isolation, Turns };
+exports.Isolation = Isolation;
+exports.Turns = Turns;

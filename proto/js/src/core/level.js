@@ -47,4 +47,4 @@ function check(values, table, level) {
   }
 }
 
-module.exports = { checkLevel };
+exports.checkLevel = checkLevel;

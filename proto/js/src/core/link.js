@@ -55,7 +55,7 @@ class Link {
     this.route = relay ? `via ${address}` : address;
     this.#onEnd = onEnd;
     this.socket = dial(address, settings, () => onConnect(this));
-    this.socket.on("data", (chunk) => this.#received(chunk));
+    this.socket.on("data", (/** @type {Buffer} */ chunk) => this.#received(chunk));
     this.socket.on("error", (error) => this.fail(socketError(this.socket, error)));
     this.socket.on("close", () => this.fail(new IoError("the node closed the connection")));
   }
@@ -162,4 +162,5 @@ class Link {
   }
 }
 
-module.exports = { Lost, Link };
+exports.Lost = Lost;
+exports.Link = Link;

@@ -109,4 +109,4 @@ class Login {
   }
 }
 
-module.exports = { Login };
+exports.Login = Login;

@@ -46,4 +46,4 @@ function lookup(host, options, callback) {
   );
 }
 
-module.exports = { lookup };
+exports.lookup = lookup;

@@ -41,4 +41,5 @@ class Overdue {
   }
 }
 
-module.exports = { AFTER_CANCEL, Overdue };
+exports.AFTER_CANCEL = AFTER_CANCEL;
+exports.Overdue = Overdue;

@@ -322,4 +322,4 @@ class Producer {
   }
 }
 
-module.exports = { Producer };
+exports.Producer = Producer;

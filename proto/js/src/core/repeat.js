@@ -59,4 +59,9 @@ function judge(request, error, span) {
   return certain ? error : unknownOutcome(error);
 }
 
-module.exports = { NUMBERED, LONG_POLLS, isSessionGone, unknownOutcome, nameCancel, judge };
+exports.NUMBERED = NUMBERED;
+exports.LONG_POLLS = LONG_POLLS;
+exports.isSessionGone = isSessionGone;
+exports.unknownOutcome = unknownOutcome;
+exports.nameCancel = nameCancel;
+exports.judge = judge;

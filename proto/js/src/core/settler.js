@@ -103,4 +103,4 @@ class Settler {
   }
 }
 
-module.exports = { Settler };
+exports.Settler = Settler;

@@ -60,4 +60,5 @@ class SharedSlots {
  */
 const patience = (starvedFor) => Math.min(Math.max(starvedFor / 2, SHORTEST_WAIT), LONGEST_WAIT);
 
-module.exports = { SharedSlots, patience };
+exports.SharedSlots = SharedSlots;
+exports.patience = patience;

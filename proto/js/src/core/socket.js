@@ -59,4 +59,6 @@ function isPrivate(socket) {
   return socket instanceof tls.TLSSocket || /^(::1$|(::ffff:)?127\.)/.test(socket.remoteAddress ?? "");
 }
 
-module.exports = { dial, socketError, isPrivate };
+exports.dial = dial;
+exports.socketError = socketError;
+exports.isPrivate = isPrivate;

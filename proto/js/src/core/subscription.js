@@ -243,4 +243,4 @@ class Subscription {
   }
 }
 
-module.exports = { Subscription };
+exports.Subscription = Subscription;

@@ -39,4 +39,4 @@ function checkBody(schema, body) {
   return result instanceof Promise ? result.then(describe) : describe(result);
 }
 
-module.exports = { checkBody };
+exports.checkBody = checkBody;

@@ -106,4 +106,4 @@ class Gatherer {
   }
 }
 
-module.exports = { Gatherer };
+exports.Gatherer = Gatherer;

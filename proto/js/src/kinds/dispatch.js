@@ -62,4 +62,4 @@ function dispatcherOf(kinds, { sharedSlots, gathers = true }) {
   return dispatch;
 }
 
-module.exports = { dispatcherOf };
+exports.dispatcherOf = dispatcherOf;

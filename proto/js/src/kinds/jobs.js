@@ -137,4 +137,5 @@ class Jobs {
   }
 }
 
-module.exports = { Jobs, byQueue };
+exports.Jobs = Jobs;
+exports.byQueue = byQueue;

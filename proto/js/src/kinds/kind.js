@@ -102,8 +102,8 @@ class Kind {
       throw new InvalidArgument("a kind sets the tag itself");
     }
     const attributes = { "content-type": "application/json", ...options.attributes };
-    const own = { tag: this.name, attributes, body: this.#body(args) };
-    return Object.assign({ priority: this.#priority }, options, own);
+    const own = { tag: this.name, attributes, body: this.#body(args), priority: options.priority ?? this.#priority };
+    return Object.assign({}, options, own);
   }
 
   /** @type {AnyKind["job"]} */
@@ -183,4 +183,5 @@ class Kind {
   }
 }
 
-module.exports = { JobFailed, Kind };
+exports.JobFailed = JobFailed;
+exports.Kind = Kind;

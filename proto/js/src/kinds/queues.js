@@ -17,4 +17,5 @@ async function createForKinds(queueCreate, queues) {
   }
 }
 
-module.exports = { OF_A_KIND, createForKinds };
+exports.OF_A_KIND = OF_A_KIND;
+exports.createForKinds = createForKinds;

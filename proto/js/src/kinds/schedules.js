@@ -18,7 +18,7 @@ const APPLICATION = /^[\w.-]{1,48}$/;
 async function keysIn({ ops }, queue, prefix) {
   const keys = [];
   try {
-    for (let after = prefix; after.startsWith(prefix); ) {
+    for (let after = prefix; after.startsWith(prefix);) {
       const { recurs, more } = await ops.recurList({ queue, after });
       keys.push(...recurs.map(({ key }) => key));
       after = more ? keys[keys.length - 1] : "";
@@ -79,4 +79,4 @@ async function setSchedules(client, application, kinds) {
   }
 }
 
-module.exports = { setSchedules };
+exports.setSchedules = setSchedules;

@@ -30,14 +30,14 @@ function untyped(fields) {
 async function withTracing() {
   const { context, SpanStatusCode, trace } = await import("@opentelemetry/api");
   const { AsyncLocalStorageContextManager } = await import("@opentelemetry/context-async-hooks");
-  const { BasicTracerProvider } = await import("@opentelemetry/sdk-trace-base");
+  const { TracerProvider } = await import("@opentelemetry/sdk-trace");
   const { tracing } = await import("holdfast-client/otel");
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   const nothing = async () => {};
   const onEnd = ({ name, status, attributes }) =>
     emit({ event: "span", name, error: status.code === SpanStatusCode.ERROR, attributes });
   const printer = { onEnd, onStart: nothing, forceFlush: nothing, shutdown: nothing };
-  const provider = new BasicTracerProvider({ spanProcessors: [printer] });
+  const provider = new TracerProvider({ spanProcessors: [printer] });
   return {
     client: new Client({ timeout, hooks: tracing(provider) }),
     traceId: () => trace.getActiveSpan().spanContext().traceId,

@@ -55,7 +55,7 @@ export async function bulk({ verb, noun = "message", name = "action", total, pro
 
 /** The work for an operation that is repeated with its cursor until it is complete. */
 export const inSteps = (operation, fields) => async (step) => {
-  for (let last = { more: true }; last.more; ) {
+  for (let last = { more: true }; last.more;) {
     last = await step(() => call(operation, { ...fields, cursor: last.cursor }));
   }
 };

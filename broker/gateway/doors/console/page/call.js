@@ -93,7 +93,7 @@ export const when = (statuses, value) => (error) => {
 /** Every page of a list. The `key` of the last item goes into the field `cursor` of the next request. */
 export async function everything(operation, fields, list, key, cursor = "after") {
   const items = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const page = await call(operation, { limit: 500, ...fields, [cursor]: items.at(-1)?.[key] });
     items.push(...(page[list] ?? []));
     more = page.more;

@@ -47,7 +47,7 @@ function close(one) {
 async function gather(ask, after, wanted) {
   const found = [];
   let connection = Number(after) || 0;
-  for (let more = true; more && found.length <= PAGE_ROWS; ) {
+  for (let more = true; more && found.length <= PAGE_ROWS;) {
     const page = await ask(connection);
     found.push(...(page.connections ?? []).filter(wanted || Boolean));
     connection = page.connections?.at(-1)?.connection;

@@ -65,7 +65,7 @@ export async function retryAtRate(queue, which, { rate, retrying, progress }) {
     return "The retry has stopped before it began, because its dialog was closed.";
   }
   return bulk({ verb: "Retried", name: "retry", total: entries.length, progress, report }, async (step) => {
-    for (let at = 0; at < entries.length; ) {
+    for (let at = 0; at < entries.length;) {
       const size = await pace.wait(BATCH);
       const response = await step(() => retryStep(operation, { queue, kind, entries: entries.slice(at, at + size) }));
       pace.count(response.count);
@@ -96,7 +96,7 @@ export const changeRetrying = (queue, kind, which, options) =>
 
 /** Retry the dead parts of a bundle. The walk goes by their ids, so a part that dies again is not met twice. */
 async function retryEachPart(queue, bundle, step) {
-  for (let dead_after = "0".repeat(32); dead_after; ) {
+  for (let dead_after = "0".repeat(32); dead_after;) {
     const { parts = [] } = await call("bundle-show", { queue, bundle, dead_after, limit: BATCH });
     for (const source of new Set(parts.map((part) => part.died_in))) {
       const entries = parts.filter((part) => part.died_in === source).map(({ id }) => ({ id }));

@@ -12,7 +12,7 @@ const patternOf = (text) => /[\^$*+?|()[\]{}\\]/.test(text) && new RegExp(text);
 /** The browser matches the names, so that no expression can hold up a node. */
 async function scan(question, pattern) {
   const hits = [];
-  for (let page = { more: true }, cursor = {}; page.more && hits.length <= PAGE_ROWS; ) {
+  for (let page = { more: true }, cursor = {}; page.more && hits.length <= PAGE_ROWS;) {
     page = await call("queue-search", { ...question, ...cursor, names_only: true, limit: 1000 });
     const names = page.queue_infos ?? [];
     hits.push(...names.filter(({ name }) => pattern.test(name)));
