@@ -1,5 +1,4 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,11 +10,8 @@ import example.holdfast.testing.SharedHoldfastServer;
 import example.holdfast.testing.TestMessages;
 import example.holdfast.testing.TestNode;
 import example.holdfast.wire.Wire;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.RepeatedTest;
@@ -75,25 +71,5 @@ class SharedNodeTest {
         message.setResult("ok");
         assertEquals(2, TestMessages.resultOf(message).length);
         assertThrows(HoldfastException.InvalidArgument.class, message::ack);
-    }
-
-    /** On Java 21, a virtual thread that waits on a monitor keeps its carrier thread. */
-    @Test
-    void callsWithoutALeaderDoNotWaitOnAMonitor() throws Exception {
-        try (var silent = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
-                var client = Holdfast.builder().cluster("127.0.0.1:" + silent.getLocalPort()).timeout(HOUR).build()) {
-            Holdfast.Queue queue = client.queue("q");
-            Runnable transaction = () -> client.tx(queue.txSend(Outgoing.text("x")));
-            for (Runnable call : List.of(queue::stats, transaction, transaction)) {
-                Thread thread = new Thread(() -> assertThrows(RuntimeException.class, call::run));
-                thread.start();
-                String stack;
-                do {
-                    stack = Arrays.toString(thread.getStackTrace());
-                    assertFalse(stack.contains("Object.wait"), stack);
-                    Thread.sleep(1);
-                } while (!stack.contains("LockSupport.park"));
-            }
-        }
     }
 }

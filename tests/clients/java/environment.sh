@@ -8,5 +8,5 @@ jars=$tools/java-client/jars
 # compile FOLDER CLASS_PATH SOURCE...: any warning is an error.
 compile()
 {
-    javac --release 17 -encoding UTF-8 -proc:none -Xlint:all -Werror -d "$1" -cp "$2:$jars/*" "${@:3}"
+    javac --release 25 -Xlint:all -Werror -d "$1" -cp "$2:$jars/*" "${@:3}"
 }

@@ -23,7 +23,7 @@ final class Admission {
         long now = Time.now();
         long waited = now - (deadline - timeout);
         long busy = open > 0 ? now - busySince : 0;
-        double growth = Math.min(Math.max((open + 1 + DAMPING) / (responseOpen + DAMPING), 0.5), 2);
+        double growth = Math.clamp((open + 1 + DAMPING) / (responseOpen + DAMPING), 0.5, 2);
         long needed =
                 (long) (1.5 * Math.min(response, Math.max(waited, busy)) * growth) + Math.min(waited / 20, RESERVE);
         if (response == 0 || now + needed <= deadline) {

@@ -24,7 +24,7 @@ final class Backoff {
     }
 
     long next(HoldfastException error) {
-        span = Math.min(Math.max(2 * span, 1000), 60_000);
+        span = Math.clamp(2 * span, 1000, 60_000);
         return Math.max(ThreadLocalRandom.current().nextLong(span), advised(error));
     }
 

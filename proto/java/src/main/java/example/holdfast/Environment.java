@@ -33,7 +33,7 @@ final class Environment {
     static String get(String name) {
         String value = System.getenv(name);
         if (value != null && value.indexOf('\ufffd') >= 0) {
-            // In the POSIX locale, which most containers have, Java 17 drops every byte that is not ASCII.
+            // In the POSIX locale, which most containers have, Java replaces every byte that is not ASCII.
             try {
                 byte[] all = Files.readAllBytes(Path.of("/proc/self/environ"));
                 for (String variable : new String(all, StandardCharsets.UTF_8).split("\0")) {

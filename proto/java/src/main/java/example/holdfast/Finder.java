@@ -51,45 +51,31 @@ final class Finder {
     }
 
     /** Returns the connection to the leader, and waits for one until the deadline or until {@code abort}. */
-    Connection leader(long deadline, BooleanSupplier abort) {
-        while (true) {
-            Search awaited;
-            synchronized (this) {
-                if (closed) {
-                    throw Errors.closed();
-                }
-                if (defaultCluster) {
-                    preferTestNode();
-                }
-                if (current != null && current.isOpen()) {
-                    return current;
-                }
-                current = null;
-                awaited = startSearch(0, false);
-                awaited.waiters++;
+    synchronized Connection leader(long deadline, BooleanSupplier abort) {
+        while (!closed) {
+            if (defaultCluster) {
+                preferTestNode();
             }
-            await(awaited, deadline, abort);
-        }
-    }
-
-    /** It waits outside the monitor, because before Java 24 a virtual thread would keep its carrier thread there. */
-    private void await(Search awaited, long deadline, BooleanSupplier abort) {
-        try {
-            while (!awaited.hasEnded()) {
-                long left = deadline - Time.now();
-                if (abort.getAsBoolean() || left <= 0) {
-                    throw timedOut();
-                }
-                awaited.awaitEnd(Math.min(left, Time.TICK));
+            if (current != null && current.isOpen()) {
+                return current;
             }
-        } finally {
-            synchronized (this) {
+            current = null;
+            Search awaited = startSearch(0, false);
+            awaited.waiters++;
+            try {
+                while (!awaited.hasEnded()) {
+                    if (abort.getAsBoolean() || !Time.waitOn(this, Math.min(deadline, Time.now() + Time.TICK))) {
+                        throw timedOut();
+                    }
+                }
+            } finally {
                 awaited.waiters--;
             }
+            if (awaited.rejection != null) {
+                throw Errors.copy(awaited.rejection);
+            }
         }
-        if (awaited.rejection != null) { // It is set before the search ends.
-            throw Errors.copy(awaited.rejection);
-        }
+        throw Errors.closed();
     }
 
     /** Leaves the cluster for good if a test node is running. */
@@ -167,6 +153,7 @@ final class Finder {
         if (search != null) {
             search.end();
             search = null;
+            notifyAll();
         }
     }
 

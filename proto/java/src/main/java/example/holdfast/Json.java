@@ -72,14 +72,12 @@ final class Json {
 
     /** The {@code toString} of these types omits the seconds of a full minute, which RFC 3339 and Go require. */
     private static String textOf(Object value) {
-        if (value instanceof OffsetDateTime time) {
-            return time.format(DateTimeFormatter.ISO_OFFSET_DATE_TIME);
-        } else if (value instanceof LocalDateTime time) {
-            return time.format(DateTimeFormatter.ISO_LOCAL_DATE_TIME);
-        } else if (value instanceof LocalTime time) {
-            return time.format(DateTimeFormatter.ISO_LOCAL_TIME);
-        }
-        return value.toString();
+        return switch (value) {
+            case OffsetDateTime time -> time.format(DateTimeFormatter.ISO_OFFSET_DATE_TIME);
+            case LocalDateTime time -> time.format(DateTimeFormatter.ISO_LOCAL_DATE_TIME);
+            case LocalTime time -> time.format(DateTimeFormatter.ISO_LOCAL_TIME);
+            default -> value.toString();
+        };
     }
 
     private static String nameOf(Field field) {

@@ -172,7 +172,7 @@ final class Leases {
                     worker.lose(job, CancelCause.LEASE_LOST);
                 } else {
                     job.message.unsentProgress.compareAndSet(null, progress.isEmpty() ? null : progress);
-                    long pause = Math.min(Math.max(job.interval / 2, 2 * Time.TICK), Wire.LIMIT_GRACE_MS / 5);
+                    long pause = Math.clamp(job.interval / 2, 2 * Time.TICK, Wire.LIMIT_GRACE_MS / 5);
                     job.renewAt = Time.now() + pause;
                     trouble = settlesItself ? trouble : result.error();
                 }

@@ -64,10 +64,6 @@ final class Search {
         return ended.getCount() == 0;
     }
 
-    void awaitEnd(long millis) {
-        Time.await(ended, millis);
-    }
-
     void end() {
         ended.countDown();
         sockets.values().forEach(Connection::close);

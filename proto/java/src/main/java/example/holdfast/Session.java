@@ -7,7 +7,6 @@ import example.holdfast.wire.Wire;
 import java.security.SecureRandom;
 import java.util.TreeSet;
 import java.util.concurrent.CancellationException;
-import java.util.concurrent.CountDownLatch;
 import java.util.function.Function;
 
 /**
@@ -29,7 +28,6 @@ final class Session {
     private byte[] id;
     private long epoch;
     private long next;
-    private CountDownLatch changed; // Waiting on the monitor would keep the carrier of a virtual thread.
     private boolean opening;
     private long refusedUntil;
     private long usedAt; // by the wall clock, which also runs while the machine is suspended
@@ -68,49 +66,34 @@ final class Session {
 
     private Ticket take(long deadline) {
         while (true) {
-            CountDownLatch awaited = null;
             synchronized (this) {
-                if (opening || !open.isEmpty() && next - open.first() >= Wire.LIMIT_SESSION_WINDOW - 1) {
-                    awaited = changed = changed == null ? new CountDownLatch(1) : changed;
-                } else {
-                    long now = System.currentTimeMillis();
-                    if (now - usedAt > IDLE && open.isEmpty()) {
-                        id = null; // In a forgotten session, a send whose connection breaks has an unknown outcome.
+                while (opening || !open.isEmpty() && next - open.first() >= Wire.LIMIT_SESSION_WINDOW - 1) {
+                    if (!Time.waitOn(this, deadline)) {
+                        throw caller.finder().timedOut();
                     }
-                    usedAt = now;
-                    if (id != null) {
-                        open.add(next);
-                        return new Ticket(id, epoch, next++);
-                    }
-                    if (Time.now() < refusedUntil) {
-                        return null;
-                    }
-                    opening = true;
+                }
+                long now = System.currentTimeMillis();
+                if (now - usedAt > IDLE && open.isEmpty()) {
+                    id = null; // In a forgotten session, a send whose connection breaks has an unknown outcome.
+                }
+                usedAt = now;
+                if (id != null) {
+                    open.add(next);
+                    return new Ticket(id, epoch, next++);
+                }
+                if (Time.now() < refusedUntil) {
+                    return null;
+                }
+                opening = true;
+            }
+            try {
+                open(deadline);
+            } finally {
+                synchronized (this) {
+                    opening = false;
+                    notifyAll();
                 }
             }
-            if (awaited == null) {
-                openForAll(deadline);
-            } else if (!Time.await(awaited, deadline - Time.now())) {
-                throw caller.finder().timedOut();
-            }
-        }
-    }
-
-    private void openForAll(long deadline) {
-        try {
-            open(deadline);
-        } finally {
-            synchronized (this) {
-                opening = false;
-                wakeWaiters();
-            }
-        }
-    }
-
-    private void wakeWaiters() {
-        if (changed != null) {
-            changed.countDown();
-            changed = null;
         }
     }
 
@@ -121,7 +104,7 @@ final class Session {
                 id = null;
                 open.clear();
             }
-            wakeWaiters();
+            notifyAll();
         }
     }
 

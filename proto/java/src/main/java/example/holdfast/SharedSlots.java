@@ -62,6 +62,6 @@ final class SharedSlots {
 
     /** How long a job waits for a slot. It grows while its queue gets none, because each release costs a command. */
     static long patience(long starvedFor) {
-        return Math.min(Math.max(starvedFor / 2, SHORTEST_WAIT), LONGEST_WAIT);
+        return Math.clamp(starvedFor / 2, SHORTEST_WAIT, LONGEST_WAIT);
     }
 }

@@ -39,6 +39,7 @@ public final class Tracing implements Hooks {
 
     private static final TextMapGetter<Message> ATTRIBUTES = new TextMapGetter<>() {
         @Override
+        @SuppressWarnings("deprecation") // Propagators of other formats, such as Jaeger's, still call it.
         public Iterable<String> keys(Message message) {
             return message.attributes().keySet();
         }

@@ -16,6 +16,10 @@ import org.msgpack.core.MessageUnpacker;
 
 /** Reads the values of one message. Text that is not UTF-8 gets replacement characters. */
 final class Decoder {
+    static {
+        Buffers.preferPortable();
+    }
+
     private final MessageUnpacker in;
     private final int size;
 

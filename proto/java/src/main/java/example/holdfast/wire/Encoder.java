@@ -13,6 +13,10 @@ import org.msgpack.core.MessagePack;
 
 /** Writes the fields of records. Each method leaves out a field whose value is null. */
 final class Encoder {
+    static {
+        Buffers.preferPortable();
+    }
+
     private static final MessagePack.PackerConfig CONFIG = new MessagePack.PackerConfig().withBufferSize(1024);
 
     private final MessageBufferPacker out = CONFIG.newBufferPacker();
