@@ -353,6 +353,29 @@ static struct walk page_of(struct reads *r, const struct queue *q, uint32_t limi
     return w;
 }
 
+static struct walk narrowed_page_of(struct reads *r, const struct queue *q,
+                                    uint32_t visits, struct walk_narrowing narrowing)
+{
+    struct walk w = page_of(r, q, visits);
+
+    w.is_narrowed = true;
+    w.narrowing = narrowing;
+    return w;
+}
+
+/* One more is read, because the cursor names the last message of the previous page. */
+static struct walk peek_page_of(struct reads *r, const struct queue *q,
+                                const struct op_peek *op)
+{
+    const uint32_t shown = op->limit + 1;
+
+    return op->tag.len + op->group.len + op->task.len == 0
+               ? page_of(r, q, shown)
+               : narrowed_page_of(
+                     r, q, shown + STEP(PEEK_SKIPPED),
+                     (struct walk_narrowing){op->tag, op->group, op->task, shown});
+}
+
 static void walk_job(struct reads *r, const struct queue *q, uint64_t id,
                      struct slice key)
 {
@@ -444,7 +467,10 @@ static struct walk failed_page_of(struct reads *r, const struct queue *q,
                                   uint32_t limit)
 {
     if (failed_filter_reads_records(filter)) {
-        return page_of(r, q, failed_list_visits(filter));
+        return narrowed_page_of(r, q, failed_list_visits(filter),
+                                (struct walk_narrowing){filter.tag, filter.group,
+                                                        filter.task,
+                                                        by_error ? 0 : limit + 1});
     }
     return by_error ? walk_of(r, q, WALK_COUNT, failed_list_visits(filter), 1)
                     : page_of(r, q, limit + 1);
@@ -611,12 +637,7 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
                        op->failed_list.cursor);
         break;
     case OP_PEEK:
-        /* One more is read, because the cursor names the last message of the previous page. */
-        w = page_of(r, q,
-                    op->peek.limit + 1 +
-                        (op->peek.group.len + op->peek.tag.len + op->peek.task.len > 0
-                             ? STEP(PEEK_SKIPPED)
-                             : 0));
+        w = peek_page_of(r, q, &op->peek);
         read_peek_ranges(q, &op->peek, &ranges);
         break;
     case OP_GET:

@@ -4,12 +4,14 @@
 #include "proto/bytes.h"
 #include "proto/pack.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/group_select.h"
 #include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/preload/results.h"
 #include "raftlog/machine/lease/candidate.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/task_name.h"
 
 #include <sys/param.h>
 
@@ -309,6 +311,22 @@ static enum preload_depth depth_of(const struct walk *w)
                : PRELOAD_HEADS;
 }
 
+/* False also if the fields are not in memory yet. They are then requested. */
+static bool is_shown(struct walk *w, uint64_t id, const struct slot *slot)
+{
+    struct walk_narrowing *n = &w->narrowing;
+    struct machine *m = w->reads->m;
+
+    if (!load_payload(w, id, slot, PRELOAD_HEADS) || n->shown_left == 0 ||
+        !tags_match(m, id, slot, n->tag) ||
+        (n->group.len > 0 && !group_select_covers(m, n->group, id, slot)) ||
+        !task_name_match(m, id, n->task).is_selected) {
+        return false;
+    }
+    n->shown_left--;
+    return true;
+}
+
 static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
 {
     const uint64_t ticket = w->reads->ticket;
@@ -320,7 +338,7 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     if (slot->arrival != 0) {
         load_history(w, id);
     }
-    if (w->kind == WALK_COUNT) {
+    if (w->kind == WALK_COUNT || (w->is_narrowed && !is_shown(w, id, slot))) {
         return;
     }
     if (w->kind != WALK_RECEIVE) {
@@ -465,7 +483,8 @@ static bool visit(struct walk *w, enum store_tree tree, struct slice key,
         bytes_put_u64(acked_at + queue_key(acked_at, w->queue->number).len, id);
         (void)load_key(w, TREE_ACKED_AT, slice_of(acked_at, sizeof acked_at));
     }
-    if (tree == TREE_READY && w->kind != WALK_SEARCH && key.len < RETURNED_KEY_MAX) {
+    if (tree == TREE_READY && w->kind != WALK_SEARCH && !w->is_narrowed &&
+        key.len < RETURNED_KEY_MAX) {
         load_returned(w, key, &slot);
     }
     goes = place_is_purged(w->queue, id, &slot) ||

@@ -20,6 +20,14 @@ enum walk_kind {
     WALK_COUNT
 };
 
+/* A page that shows only some of the messages that it visits. An absent field selects all. */
+struct walk_narrowing {
+    struct slice tag;
+    struct slice group;
+    struct slice task;
+    uint32_t shown_left; /* Of further messages, it reads only the fields. */
+};
+
 struct walk {
     struct reads *reads;
     const struct queue *queue;
@@ -33,6 +41,9 @@ struct walk {
      * assumed. */
     uint32_t target;
     bool filtered; /* WALK_MOVE: the command reads every message, to select some. */
+    /* For WALK_SHOW: the rest of a message is requested only if its fields select it. */
+    bool is_narrowed;
+    struct walk_narrowing narrowing;
     /* If set, the walk ends at the first key with a later time. */
     struct optional_ms until;
     /* The tree that walk_index is walking. Nothing else may move its cursor. */
