@@ -187,6 +187,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
     value = slice_of(bytes, slot_encode(slot, bytes));
     switch (place.state) {
     case MESSAGE_READY:
+        returned_note_ready(m, q);
         q->flags |= (slot->flags & SLOT_TENANT) != 0 ? QUEUE_HAD_TENANTS : 0;
         if (!slot_is_in_group(slot->flags, MESSAGE_READY)) {
             if (q->ready == q->grouped) {

@@ -89,15 +89,19 @@ static uint32_t list_keys(const struct machine *m, struct slice ready,
     return count;
 }
 
+void returned_note_ready(const struct machine *m, struct queue *q)
+{
+    if (q->ready == 0 && m->level >= LEVEL_RETURNED) {
+        q->flags |= QUEUE_RETURNED_INDEXED;
+    }
+}
+
 void returned_enter(struct machine *m, struct queue *q, struct slice ready,
                     const struct slot *slot)
 {
     uint8_t keys[RETURNED_KINDS][RETURNED_KEY_MAX];
     uint8_t floor[8];
 
-    if (q->ready == 0 && m->level >= LEVEL_RETURNED) {
-        q->flags |= QUEUE_RETURNED_INDEXED;
-    }
     bytes_put_u64(floor, q->floor_id);
     for (uint32_t i = list_keys(m, ready, slot, keys); i > 0; i--) {
         store_put(m->store, TREE_RETRYING, slice_of(keys[i - 1], ready.len + 1),

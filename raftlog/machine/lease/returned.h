@@ -40,7 +40,9 @@ struct slice returned_ready_key(uint8_t key[GROUPED_KEY_BYTES], struct slice ind
 bool returned_is_key(struct slice indexed);
 enum returned_kind returned_kind_of(struct slice indexed);
 
-/* A message enters `ready` under this key, and is not counted yet; or it leaves. */
+/* Call this before a ready message is counted. With the first one, the index is complete. */
+void returned_note_ready(const struct machine *m, struct queue *q);
+/* A message enters `ready` under this key, or leaves it. */
 void returned_enter(struct machine *m, struct queue *q, struct slice ready,
                     const struct slot *slot);
 void returned_leave(struct machine *m, struct slice ready, const struct slot *slot);

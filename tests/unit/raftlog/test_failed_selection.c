@@ -1,5 +1,6 @@
 /* test_failed_selection.c: selecting failed jobs by time, dry runs, and what a selection costs beside
  * a backlog of healthy jobs. */
+#include "raftlog/machine/lease/returned.h"
 #include "raftlog/machine/state.h"
 #include "tests/unit/raftlog/group_rig.h"
 
@@ -328,6 +329,15 @@ static void nor_do_jobs_that_were_released(void **state)
     expect_state(r, "q", 8ULL * LIMIT_BATCH, 0, 0, 0);
 }
 
+static void a_new_queue_with_groups_needs_no_sweep(void **state)
+{
+    struct rig *r = *state;
+
+    put(r, "ann", "a");
+    assert_false(returned_needs_sweep(
+        r->machine, queue_find(&r->machine->queues, slice_text("q"))));
+}
+
 int main(void)
 {
 #define TEST(f)          cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -341,6 +351,7 @@ int main(void)
         TEST(a_backlog_costs_no_further_requests),
         FROM_LEVEL_10(nor_does_one_from_level_10_once_it_is_indexed),
         TEST(nor_do_jobs_that_were_released),
+        TEST(a_new_queue_with_groups_needs_no_sweep),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
