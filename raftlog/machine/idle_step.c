@@ -1,6 +1,7 @@
 /* idle_step.c: the steps of logged commands that change nothing, and can be answered as reads. */
 #include "raftlog/machine/frozen/activity.h"
 #include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/lease/reclaim.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/machine/purge.h"
 
@@ -17,6 +18,8 @@ static bool answer(struct machine *m, const struct op_request *request,
     case OP_QUEUE_PURGE_GROUP:
         return purge_group_step_is_idle(m, &request->queue_purge_group, arena,
                                         &reply->count);
+    case OP_RECLAIM:
+        return reclaim_step_is_idle(m, &request->reclaim, arena, &reply->count);
     case OP_REDRIVE_START:
         return request->redrive_start.in_steps &&
                redrive_count(m, &request->redrive_start, arena, reply);

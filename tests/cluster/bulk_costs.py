@@ -36,11 +36,12 @@ def requests():
 
 def measured(*words):
     """The command's output, and the log entries and requests that it took."""
-    entries_before, requests_before = metric("log_entries_total"), requests()
+    before = metric("log_entries_total"), requests(), metric("cpu_microseconds_total")
     output = cli(*words)
-    entries, asked = metric("log_entries_total") - entries_before, requests() - requests_before
+    entries, asked = metric("log_entries_total") - before[0], requests() - before[1]
+    cpu_ms = (metric("cpu_microseconds_total") - before[2]) / 1000
     assert asked > 0
-    print(f"{' '.join(words)}: {entries:.0f} entries, {asked} requests", file=sys.stderr)
+    print(f"{' '.join(words)}: {entries:.0f} entries, {asked} requests, {cpu_ms:.0f} ms of CPU", file=sys.stderr)
     return output, entries, asked
 
 
@@ -103,6 +104,13 @@ class FailedJobs(unittest.TestCase):
         self.assertLessEqual(asked, 10)
         self.assertEqual(cli("failed", "delete", "mail", "--all"), f"{JOBS - 53} deleted\n")
 
+    def test_a_filtered_redrive_moves_its_few_jobs(self):
+        cli("queue", "create", "graves")
+        cli("queue", "create", "orders", "dead_letter=graves")
+        fill("orders", kind="reject")
+        measured("redrive", "start", "graves", "--filter", "rare", "--wait", "10m")
+        self.assertEqual(ready_bodies("orders"), list(RARE))
+
     def test_a_few_retries_take_a_few_entries(self):
         cli("queue", "create", "hooks")
         fill("hooks", kind="fail")
@@ -150,6 +158,15 @@ class Backlogs(unittest.TestCase):
             _, entries, _ = measured("queue", "purge", queue, flag, "rare")
             self.assertLessEqual(entries, 8)
             self.assertEqual(rows("queue", "show", queue)[0]["scheduled"], JOBS - 2)
+
+    def test_a_reclaim_takes_entries_for_what_it_takes_back(self):
+        cli("queue", "create", "held", "lease=1h")
+        for first in range(0, JOBS, BATCH):
+            api("send", queue="held", entries=[{"body": "x"}] * BATCH)
+            api("receive", queues=["held"], max=BATCH, consumer="hung" if first == JOBS // 2 else "busy")
+        _, entries, _ = measured("reclaim", "held", "--consumer", "hung")
+        self.assertLessEqual(entries, 6)
+        self.assertEqual(rows("queue", "show", "held")[0]["ready"], BATCH)
 
     def test_a_dry_run_counts_as_a_task_does_without_the_log(self):
         fill_delayed("source")
@@ -200,6 +217,15 @@ class Definitions(unittest.TestCase):
         self.assertEqual(len(exported["queues"]), QUEUES)
         self.assertEqual([one["key"] for one in exported["recurring"]], ["report"])
         self.assertLess(asked, QUEUES / 25)
+
+    def test_topics_beside_a_file_take_no_requests(self):
+        Path("topics.json").write_text(json.dumps({"topics": [{"name": f"news/{number}"} for number in range(200)]}))
+        cli("apply", "topics.json")
+        Path("one.json").write_text(json.dumps({"prefix": "one/", "topics": [{"name": "one/topic"}]}))
+        for words in ("apply", "one.json"), ("export", "one/"):
+            output, _, asked = measured(*words)
+            self.assertIn("one/topic", output)
+            self.assertLess(asked, 100)
 
 
 if __name__ == "__main__":

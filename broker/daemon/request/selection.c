@@ -1,5 +1,5 @@
-/* selection.c: the steps of the `failed` commands, of a purge by tag or group, and of a redrive's
- * dry run.
+/* selection.c: the steps of the `failed` commands, of a purge by tag or group, of a reclaim, and
+ * of a redrive's dry run.
  *
  * A selection may cover few messages of a large backlog. So the leader first looks whether a step
  * would change anything. If not, it responds as to a read, and nothing is logged. Otherwise the
@@ -28,6 +28,8 @@ bool selection_may_be_idle(const struct op_request *request)
         return request->queue_purge.cursor.len > 0 && request->queue_purge.tag.len > 0;
     case OP_QUEUE_PURGE_GROUP:
         return request->queue_purge_group.cursor.len > 0;
+    case OP_RECLAIM:
+        return request->reclaim.cursor.len > 0;
     case OP_REDRIVE_START:
         return request->redrive_start.in_steps;
     default:

@@ -7,7 +7,7 @@
  * The leases of a queue are in the order of their deadlines. A step looks at RECLAIM_LEASES
  * of them; its cursor is the deadline i64 and the message u64 where the next one begins.
  * A lease that is extended meanwhile moves ahead of the cursor and is met later. */
-#include "raftlog/machine/apply.h"
+#include "raftlog/machine/lease/reclaim.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
@@ -100,40 +100,85 @@ static bool next_lease(struct machine *m, const struct queue *q, int64_t *deadli
            place_slot(m, value, slot);
 }
 
-static void tell_more(struct machine *m, int64_t deadline_ms, uint64_t id,
+/* Where a step is among the leases of its queue. */
+struct search {
+    int64_t deadline_ms;
+    uint64_t id;
+    uint32_t seen;
+    bool more; /* The step has reached its limit. */
+};
+
+static struct search search_of(const struct op_reclaim *op)
+{
+    return op->cursor.data != NULL
+               ? (struct search){.deadline_ms = bytes_get_i64(op->cursor.data),
+                                 .id = bytes_get_u64(op->cursor.data + 8)}
+               : (struct search){0};
+}
+
+static void pass(struct search *s)
+{
+    s->id++; /* This cannot overflow, because ids stay far below the maximum. */
+    s->seen++;
+}
+
+/* The consumer's next lease in this step, which has taken `taken` messages so far. */
+static bool next_held(struct machine *m, const struct queue *q, struct slice consumer,
+                      uint64_t taken, struct search *s, struct slot *slot)
+{
+    for (; next_lease(m, q, &s->deadline_ms, &s->id, slot); pass(s)) {
+        if (STEP_REACHED(RECLAIM_LEASES, s->seen) ||
+            STEP_REACHED(RECLAIM_LEASES, taken)) {
+            s->more = true;
+            return false;
+        }
+        if (!place_is_purged(q, s->id, slot) &&
+            slice_equal(consumer, slice_of(slot->consumer, slot->consumer_len))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* False: the arena is full. */
+static bool tell_more(const struct search *s, struct arena *arena,
                       struct op_count_reply *reply)
 {
     uint8_t at[CURSOR_BYTES];
 
-    bytes_put_i64(at, deadline_ms);
-    bytes_put_u64(at + 8, id);
-    reply->more = true;
-    reply->cursor = slice_of(arena_copy(&m->arena, at, CURSOR_BYTES), CURSOR_BYTES);
-    if (reply->cursor.data == NULL) {
-        store_fail(m->store, HF_E_MEMORY_LOW);
+    reply->more = s->more;
+    if (s->more) {
+        bytes_put_i64(at, s->deadline_ms);
+        bytes_put_u64(at + 8, s->id);
+        reply->cursor = slice_of(arena_copy(arena, at, CURSOR_BYTES), CURSOR_BYTES);
     }
+    return !s->more || reply->cursor.data != NULL;
 }
 
 static void take_all(struct machine *m, struct queue *q, const struct op_reclaim *op,
                      struct op_count_reply *reply)
 {
-    int64_t deadline_ms = op->cursor.data != NULL ? bytes_get_i64(op->cursor.data) : 0;
-    uint64_t id = op->cursor.data != NULL ? bytes_get_u64(op->cursor.data + 8) : 0;
+    struct search s = search_of(op);
     struct slot slot;
 
-    for (uint32_t seen = 0; next_lease(m, q, &deadline_ms, &id, &slot); seen++) {
-        if (STEP_REACHED(RECLAIM_LEASES, seen) ||
-            STEP_REACHED(RECLAIM_LEASES, reply->count)) {
-            tell_more(m, deadline_ms, id, reply);
-            return;
-        }
-        if (!place_is_purged(q, id, &slot) &&
-            slice_equal(op->consumer, slice_of(slot.consumer, slot.consumer_len))) {
-            reply->count += take(m, q, id, &slot);
-        }
-        /* This cannot overflow, because ids stay far below the maximum. */
-        id++;
+    for (; next_held(m, q, op->consumer, reply->count, &s, &slot); pass(&s)) {
+        reply->count += take(m, q, s.id, &slot);
     }
+    if (!tell_more(&s, &m->arena, reply)) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
+    }
+}
+
+bool reclaim_step_is_idle(struct machine *m, const struct op_reclaim *op,
+                          struct arena *arena, struct op_count_reply *reply)
+{
+    struct search s = search_of(op);
+    struct slot slot;
+
+    return !op->has_id &&
+           !next_held(m, queue_find(&m->queues, op->queue), op->consumer, 0, &s,
+                      &slot) &&
+           tell_more(&s, arena, reply);
 }
 
 void apply_reclaim(struct machine *m, const struct apply *a)
