@@ -336,7 +336,6 @@ def test_a_forgotten_consumer_does_not_keep_replies(connect):
     assert bodies == [0, 1, 2, 3]
 
 
-@pytest.mark.slow
 def test_an_auto_delete_queue_keeps_its_messages_until_it_has_had_a_consumer(connect, client, prefix):
     def rule():
         return client.ops.queue_show(queue=f"{prefix}/q").queue_infos[0].attributes["delete_unused"]

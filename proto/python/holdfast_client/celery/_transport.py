@@ -322,7 +322,7 @@ class Channel(virtual.Channel):
             if no_ack or any(key.startswith("~") for _, key in declaration.bindings):
                 declaration.attributes = _temporary_queue(None, None)
                 with suppress(QueueNotFound):
-                    self._queue(queue).set(**declaration.attributes)
+                    self._queue(queue).set(force=True, **declaration.attributes)
 
     def basic_cancel(self, consumer_tag: str) -> None:
         if consumer := self._by_tag.pop(consumer_tag, None):
