@@ -985,8 +985,12 @@ static void plan_step(struct redrive *r, const struct queue *q, struct redrive_s
 {
     uint8_t key[READY_KEY_BYTES];
 
-    *step = (struct redrive_step){r->number, r->target, LIMIT_FIRE, r->filter_len != 0, {0}};
-    if (is_paced(r) && !step->filtered) {
+    *step = (struct redrive_step){.number = r->number,
+                                  .target = r->target,
+                                  .messages = LIMIT_FIRE,
+                                  .filter_len = r->filter_len};
+    memcpy(step->filter, r->filter, r->filter_len);
+    if (is_paced(r) && r->filter_len == 0) {
         step->messages = 1 + r->rate / (MESSAGE / CREDIT_MS);
     }
     if (r->stage == STAGE_RULES || r->stage == STAGE_SCHEDULED) {

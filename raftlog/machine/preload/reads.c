@@ -41,6 +41,12 @@ static struct walk walk_of(struct reads *r, const struct queue *q, enum walk_kin
                          .window = window};
 }
 
+static void narrow(struct walk *w, struct walk_narrowing n)
+{
+    w->is_narrowed = n.tag.len + n.group.len + n.task.len + n.filter.len > 0;
+    w->narrowing = n;
+}
+
 /* The start of the keys of a queue, or of one of its tags. */
 static struct slice prefix_of(uint8_t key[TAGS_KEY_MAX], uint32_t queue,
                               struct slice tag)
@@ -261,7 +267,10 @@ static void walk_redrive(struct reads *r, const struct redrive_step *step,
     struct walk w = walk_of(r, NULL, WALK_MOVE, messages, FIRE_WINDOW);
 
     w.target = step->target;
-    w.filtered = step->filtered;
+    w.filtered = step->filter_len > 0;
+    narrow(&w,
+           (struct walk_narrowing){.filter = slice_of(step->filter, step->filter_len),
+                                   .left = UINT32_MAX});
     walk_ranges(&w, &step->ranges);
 }
 
@@ -320,6 +329,11 @@ static void walk_selection(struct walk *w, struct queue *q, enum failed_set set,
 {
     struct failed_ranges ranges = {0};
 
+    narrow(w, (struct walk_narrowing){.tag = filter.tag,
+                                      .group = filter.group,
+                                      .task = filter.task,
+                                      .left = w->kind == WALK_SHOW ? w->narrowing.left
+                                                                   : UINT32_MAX});
     failed_ranges(w->reads->m, q, set, filter, cursor, &ranges);
     for (uint32_t i = 0; i < ranges.keyed_count; i++) {
         w->queue = ranges.keyed[i].queue;
@@ -353,27 +367,18 @@ static struct walk page_of(struct reads *r, const struct queue *q, uint32_t limi
     return w;
 }
 
-static struct walk narrowed_page_of(struct reads *r, const struct queue *q,
-                                    uint32_t visits, struct walk_narrowing narrowing)
-{
-    struct walk w = page_of(r, q, visits);
-
-    w.is_narrowed = true;
-    w.narrowing = narrowing;
-    return w;
-}
-
 /* One more is read, because the cursor names the last message of the previous page. */
 static struct walk peek_page_of(struct reads *r, const struct queue *q,
                                 const struct op_peek *op)
 {
-    const uint32_t shown = op->limit + 1;
+    struct walk w = page_of(r, q, op->limit + 1);
 
-    return op->tag.len + op->group.len + op->task.len == 0
-               ? page_of(r, q, shown)
-               : narrowed_page_of(
-                     r, q, shown + STEP(PEEK_SKIPPED),
-                     (struct walk_narrowing){op->tag, op->group, op->task, shown});
+    narrow(&w, (struct walk_narrowing){.tag = op->tag,
+                                       .group = op->group,
+                                       .task = op->task,
+                                       .left = op->limit + 1});
+    w.needed_messages += w.is_narrowed ? STEP(PEEK_SKIPPED) : 0;
+    return w;
 }
 
 static void walk_job(struct reads *r, const struct queue *q, uint64_t id,
@@ -467,10 +472,10 @@ static struct walk failed_page_of(struct reads *r, const struct queue *q,
                                   uint32_t limit)
 {
     if (failed_filter_reads_records(filter)) {
-        return narrowed_page_of(r, q, failed_list_visits(filter),
-                                (struct walk_narrowing){filter.tag, filter.group,
-                                                        filter.task,
-                                                        by_error ? 0 : limit + 1});
+        struct walk w = page_of(r, q, failed_list_visits(filter));
+
+        w.narrowing.left = by_error ? 0 : limit + 1;
+        return w;
     }
     return by_error ? walk_of(r, q, WALK_COUNT, failed_list_visits(filter), 1)
                     : page_of(r, q, limit + 1);
@@ -600,6 +605,8 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
                                     ? op->queue_purge.before.value
                                     : INT64_MAX);
         } else {
+            narrow(&w, (struct walk_narrowing){.tag = op->queue_purge.tag,
+                                               .left = UINT32_MAX});
             purge_ranges(r->m, q, &op->queue_purge, &ranges);
         }
         break;

@@ -12,6 +12,7 @@
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/task_name.h"
+#include "raftlog/rules/filter.h"
 
 #include <sys/param.h>
 
@@ -311,19 +312,49 @@ static enum preload_depth depth_of(const struct walk *w)
                : PRELOAD_HEADS;
 }
 
+/* A command removes a purged or expired message that it meets, whatever it selects. */
+static bool is_to_go(const struct walk *w, uint64_t id, const struct slot *slot)
+{
+    return place_is_purged(w->queue, id, slot) ||
+           place_has_deadline_by(w->reads->m, w->queue, slot,
+                                 MAX(w->reads->now_ms, w->reads->m->now_ms));
+}
+
+static bool load_fields(struct walk *w, uint64_t id, const struct slot *slot)
+{
+    const enum walk_kind kind = w->kind;
+
+    w->kind = WALK_SEARCH;
+    const bool is_loaded = load_payload(w, id, slot, PRELOAD_HEADS);
+
+    w->kind = kind;
+    return is_loaded;
+}
+
+static bool passes_filter(const struct walk *w, uint64_t id)
+{
+    uint8_t copy[LIMIT_TAG];
+    struct slice tag;
+
+    return w->narrowing.filter.len == 0 ||
+           (message_field(w->reads->m->store, id, FIELD_TAG, copy, sizeof copy, &tag) ==
+                HF_OK &&
+            filter_takes(w->narrowing.filter, tag));
+}
+
 /* False also if the fields are not in memory yet. They are then requested. */
-static bool is_shown(struct walk *w, uint64_t id, const struct slot *slot)
+static bool is_selected(struct walk *w, uint64_t id, const struct slot *slot)
 {
     struct walk_narrowing *n = &w->narrowing;
     struct machine *m = w->reads->m;
 
-    if (!load_payload(w, id, slot, PRELOAD_HEADS) || n->shown_left == 0 ||
-        !tags_match(m, id, slot, n->tag) ||
+    if (!load_fields(w, id, slot) || n->left == 0 || !tags_match(m, id, slot, n->tag) ||
+        !passes_filter(w, id) ||
         (n->group.len > 0 && !group_select_covers(m, n->group, id, slot)) ||
         !task_name_match(m, id, n->task).is_selected) {
         return false;
     }
-    n->shown_left--;
+    n->left--;
     return true;
 }
 
@@ -338,7 +369,8 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     if (slot->arrival != 0) {
         load_history(w, id);
     }
-    if (w->kind == WALK_COUNT || (w->is_narrowed && !is_shown(w, id, slot))) {
+    if (w->kind == WALK_COUNT ||
+        (w->is_narrowed && !is_to_go(w, id, slot) && !is_selected(w, id, slot))) {
         return;
     }
     if (w->kind != WALK_RECEIVE) {
@@ -483,13 +515,11 @@ static bool visit(struct walk *w, enum store_tree tree, struct slice key,
         bytes_put_u64(acked_at + queue_key(acked_at, w->queue->number).len, id);
         (void)load_key(w, TREE_ACKED_AT, slice_of(acked_at, sizeof acked_at));
     }
-    if (tree == TREE_READY && w->kind != WALK_SEARCH && !w->is_narrowed &&
-        key.len < RETURNED_KEY_MAX) {
+    if (tree == TREE_READY && w->kind != WALK_SEARCH &&
+        !(w->is_narrowed && w->kind == WALK_SHOW) && key.len < RETURNED_KEY_MAX) {
         load_returned(w, key, &slot);
     }
-    goes = place_is_purged(w->queue, id, &slot) ||
-           place_has_deadline_by(w->reads->m, w->queue, &slot,
-                                 MAX(w->reads->now_ms, w->reads->m->now_ms));
+    goes = is_to_go(w, id, &slot);
     if (goes || w->kind == WALK_RECEIVE || w->kind >= WALK_REMOVE ||
         (w->kind == WALK_DUE &&
          ((slot.flags & (SLOT_GROUPED | SLOT_TENANT | SLOT_TAGGED)) != 0 ||

@@ -20,12 +20,13 @@ enum walk_kind {
     WALK_COUNT
 };
 
-/* A page that shows only some of the messages that it visits. An absent field selects all. */
+/* A command that takes only some of the messages that it visits. An absent field selects all. */
 struct walk_narrowing {
     struct slice tag;
     struct slice group;
     struct slice task;
-    uint32_t shown_left; /* Of further messages, it reads only the fields. */
+    uint32_t left; /* After this many selected messages, it reads only the fields. */
+    struct slice filter; /* A tag filter. */
 };
 
 struct walk {
@@ -41,7 +42,7 @@ struct walk {
      * assumed. */
     uint32_t target;
     bool filtered; /* WALK_MOVE: the command reads every message, to select some. */
-    /* For WALK_SHOW: the rest of a message is requested only if its fields select it. */
+    /* The rest of a message is requested only if its fields select it. */
     bool is_narrowed;
     struct walk_narrowing narrowing;
     /* If set, the walk ends at the first key with a later time. */

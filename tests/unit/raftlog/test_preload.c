@@ -471,6 +471,38 @@ static void a_retry_of_dead_letters_is_preloaded(void **state)
                        &q.failed_retry.cursor);
 }
 
+static void a_list_of_dead_letters_by_tag_is_preloaded(void **state)
+{
+    struct op_request q = {
+        .op = OP_FAILED_LIST,
+        .failed_list = {.queue = Q0, .limit = 100, .tag = slice_text("a")}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_REJECT), &q,
+                       &q.failed_list.cursor);
+}
+
+static void a_retry_of_dead_letters_by_tag_is_preloaded(void **state)
+{
+    struct rig *r = bulk(state, (struct shape){0}, SETTLE_REJECT);
+    struct op_request q = {.op = OP_FAILED_RETRY,
+                           .failed_retry = {.queue = Q0, .tag = slice_text("a")}};
+
+    do {
+        q.failed_retry.cursor = run(r, &q)->failed.cursor;
+    } while (q.failed_retry.cursor.len > 0);
+    /* About 45 remain, in the runs of the indexes that the retried messages enter. */
+    assert_in_range(cold_faults() - faults_before, 0, BULK / 50);
+    assert_int_equal(rig_stats(r, "q0")->ready, BULK / 4);
+}
+
+static void a_redrive_with_a_filter_is_preloaded(void **state)
+{
+    expect_quiet_redrive(bulk(state, (struct shape){0}, SETTLE_REJECT),
+                         (struct op_redrive_start){.queue = slice_text("q1"),
+                                                   .filter = slice_text("a || b")},
+                         "q0");
+}
+
 static void a_retry_of_dead_letters_by_key_is_preloaded(void **state)
 {
     struct op_request q = {.op = OP_FAILED_RETRY,
@@ -619,6 +651,9 @@ int main(void)
         T(a_replay_is_preloaded),
         T(a_list_of_dead_letters_is_preloaded),
         T(a_retry_of_dead_letters_is_preloaded),
+        T(a_list_of_dead_letters_by_tag_is_preloaded),
+        T(a_retry_of_dead_letters_by_tag_is_preloaded),
+        T(a_redrive_with_a_filter_is_preloaded),
         T(a_retry_of_dead_letters_by_key_is_preloaded),
         T(a_deletion_of_parked_messages_is_preloaded),
         T(the_expiry_of_acked_messages_is_preloaded),
