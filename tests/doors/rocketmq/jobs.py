@@ -66,5 +66,6 @@ def java(name: str, *sources: str) -> list[str]:
     path = f"{name}:{tool(name)}/jars/*"
     if sources:
         javac = ["javac", *(f"-J{option}" for option in JAVA_OPTIONS), "-proc:none", "-d", name, "-cp", path]
+        javac += ["--release", "17"]  # The Spring of RocketMQ's starters cannot read the class files of Java 25.
         subprocess.run([*javac, *(PROGRAMS / source for source in sources)], check=True)
     return ["java", *JAVA_OPTIONS, f"-Duser.home={Path.cwd()}", "-cp", path]

@@ -26,7 +26,8 @@ run()
     spring)
         settings=(--rocketmq.name-server="$server" --rocketmq.producer.group=shop --topic="$2-plain")
         [ $# -eq 2 ] || settings+=(--rocketmq.{producer,consumer}.{access-key="$3",secret-key="$4"})
-        javac -d "$work/classes" -proc:none -cp "$jars" "$programs/Shop.java"
+        # The Spring of RocketMQ's starter cannot read the class files of Java 25.
+        javac --release 17 -d "$work/classes" -proc:none -cp "$jars" "$programs/Shop.java"
         "${java[@]}" -cp "$work/classes:$jars" shop.Shop "${settings[@]}" >"$work/spring" 2>&1 ||
             { tail -n 60 "$work/spring"; return 1; } ;;
     go) (cd "$tools/remoting-go" && GOTOOLCHAIN=local GOWORK=off GOPROXY=off GOMODCACHE=$PWD/modules \
