@@ -365,7 +365,7 @@ def test_a_task_that_returns_after_its_lease_or_the_grace_period_is_acked(projec
 
 
 @pytest.mark.slow
-@BACKPORT_IS_SLOW
+@pytest.mark.parametrize("project", ["django.tasks"], indirect=True)
 @pytest.mark.parametrize("old", ["sender", "worker"])
 def test_release_040_sends_or_runs_a_task(project, programs, queue, released_client, old):
     for role, action in ("sender", lambda: project.shell(project.enqueue)), ("worker", project.worker):
