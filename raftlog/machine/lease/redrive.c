@@ -988,6 +988,7 @@ static void plan_step(struct redrive *r, const struct queue *q, struct redrive_s
     *step = (struct redrive_step){.number = r->number,
                                   .target = r->target,
                                   .messages = LIMIT_FIRE,
+                                  .dry_run = r->dry_run,
                                   .filter_len = r->filter_len};
     memcpy(step->filter, r->filter, r->filter_len);
     if (is_paced(r) && r->filter_len == 0) {

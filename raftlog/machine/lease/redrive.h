@@ -62,6 +62,7 @@ struct redrive_step {
     uint64_t number;
     uint32_t target; /* 0 = each origin */
     uint32_t messages; /* at most */
+    bool dry_run;
     uint32_t filter_len;
     uint8_t filter[LIMIT_FILTER];
     struct place_ranges ranges;

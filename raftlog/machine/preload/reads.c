@@ -271,6 +271,10 @@ static void walk_redrive(struct reads *r, const struct redrive_step *step,
     narrow(&w,
            (struct walk_narrowing){.filter = slice_of(step->filter, step->filter_len),
                                    .left = UINT32_MAX});
+    if (step->dry_run) { /* It reads only the fields and the history of each message. */
+        w.is_narrowed = true;
+        w.narrowing.left = 0;
+    }
     walk_ranges(&w, &step->ranges);
 }
 
