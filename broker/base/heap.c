@@ -20,6 +20,11 @@ void heap_configure(void)
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEEP_BYTES);
 }
 
+void heap_share_among_threads(void)
+{
+    (void)mallopt(M_ARENA_MAX, 1);
+}
+
 void heap_sweep(struct heap *h)
 {
     struct timespec cpu;
@@ -42,6 +47,10 @@ void heap_sweep(struct heap *h)
 #else
 
 void heap_configure(void)
+{
+}
+
+void heap_share_among_threads(void)
 {
 }
 

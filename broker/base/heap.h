@@ -18,6 +18,10 @@ struct heap {
 /* Call once, before any thread starts. */
 void heap_configure(void);
 
+/* The same, in a program whose threads allocate rarely. Otherwise each thread gets a heap of its own,
+ * which keeps what the thread's largest task has needed. */
+void heap_share_among_threads(void);
+
 /* Call each second, in a program that outlives its load. */
 void heap_sweep(struct heap *h);
 

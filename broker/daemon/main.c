@@ -104,6 +104,7 @@ int main(int argc, char **argv)
     }
     crash_install(RAFTLOG_AFTER_FAILURE);
     heap_configure();
+    heap_share_among_threads();
     if (!threads_prepare()) {
         fprintf(stderr, "holdfast: cannot start the threads of a node: raise the limit on "
                         "threads (ulimit -u, or TasksMax in systemd), or free some memory\n");

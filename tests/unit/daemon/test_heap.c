@@ -3,6 +3,7 @@
 #include "tests/lib/probe.h"
 #include "tests/lib/test.h"
 
+#include <pthread.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -53,10 +54,50 @@ static void memory_stays_until_the_program_is_quiet(void **state)
                 busy_bytes);
 }
 
+static pthread_barrier_t has_worked;
+static pthread_barrier_t may_end;
+
+static void *work_once(void *unused)
+{
+    (void)faults_of_a_burst();
+    (void)pthread_barrier_wait(&has_worked);
+    (void)pthread_barrier_wait(&may_end);
+    return unused;
+}
+
+/* The threads work one after the other, and stay, as those of a node do. */
+static void threads_reuse_what_others_have_freed(void **state)
+{
+    pthread_t threads[8];
+    uint64_t bytes_before;
+    uint64_t bytes_after;
+
+    (void)state;
+#if !defined(__GLIBC__)
+    skip(); /* another allocator */
+#endif
+    heap_configure();
+    heap_share_among_threads();
+    assert_int_equal(pthread_barrier_init(&has_worked, NULL, 2), 0);
+    assert_int_equal(pthread_barrier_init(&may_end, NULL, 8 + 1), 0);
+    bytes_before = probe_memory(getpid()).anonymous_bytes;
+    for (int i = 0; i < 8; i++) {
+        assert_int_equal(pthread_create(&threads[i], NULL, work_once, NULL), 0);
+        (void)pthread_barrier_wait(&has_worked);
+    }
+    bytes_after = probe_memory(getpid()).anonymous_bytes;
+    (void)pthread_barrier_wait(&may_end);
+    for (int i = 0; i < 8; i++) {
+        assert_int_equal(pthread_join(threads[i], NULL), 0);
+    }
+    assert_in_range(bytes_after, 0, bytes_before + 2 * BLOCKS * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(memory_stays_until_the_program_is_quiet),
+        cmocka_unit_test(threads_reuse_what_others_have_freed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
