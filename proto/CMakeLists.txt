@@ -6,7 +6,7 @@
 #     target_link_libraries(program PRIVATE holdfast::holdfast)
 #
 # All of Holdfast is built by the CMakeLists.txt above.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(holdfast_client LANGUAGES C)
 
 find_package(PkgConfig REQUIRED)
@@ -19,7 +19,7 @@ file(GLOB HOLDFAST_CLIENT_SOURCES CONFIGURE_DEPENDS *.c client/*.c)
 configure_file(holdfast.h include/holdfast.h COPYONLY)
 add_library(holdfast STATIC ${HOLDFAST_CLIENT_SOURCES})
 add_library(holdfast::holdfast ALIAS holdfast)
-set_target_properties(holdfast PROPERTIES C_STANDARD 11 C_EXTENSIONS ON C_VISIBILITY_PRESET hidden
+set_target_properties(holdfast PROPERTIES C_STANDARD 23 C_EXTENSIONS ON C_VISIBILITY_PRESET hidden
                       POSITION_INDEPENDENT_CODE ON)
 target_compile_definitions(holdfast PRIVATE _GNU_SOURCE)
 target_include_directories(holdfast PUBLIC ${CMAKE_CURRENT_BINARY_DIR}/include PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)

@@ -53,24 +53,19 @@ bool op_is_read(enum op_code op)
 
 bool op_queue_name_valid(struct slice name)
 {
-    /* One bit per byte value: letters, digits, _ ; and . - : / which may not come
-     * first. */
-    static const uint32_t first[8] = {0, 0x03ff0000u, 0x87fffffeu, 0x07fffffeu};
-    static const uint32_t later[8] = {0, 0x07ffe000u, 0x87fffffeu, 0x07fffffeu};
-    const uint32_t *allowed = first;
+    enum { LATER = 1, FIRST = 2, ANYWHERE = FIRST | LATER };
+    static const uint8_t places[256] = {
+        ['a' ... 'z'] = ANYWHERE, ['A' ... 'Z'] = ANYWHERE, ['0' ... '9'] = ANYWHERE,
+        ['_'] = ANYWHERE, ['.'] = LATER, ['-'] = LATER, [':'] = LATER, ['/'] = LATER};
+    unsigned allowed = LATER;
 
     if (name.data == NULL || name.len == 0 || name.len > LIMIT_QUEUE_NAME) {
         return false;
     }
-    for (uint32_t i = 0; i < name.len; i++) {
-        uint8_t c = name.data[i];
-
-        if ((allowed[c / 32] >> c % 32 & 1u) == 0) {
-            return false;
-        }
-        allowed = later;
+    for (uint32_t i = 1; i < name.len; i++) {
+        allowed &= places[name.data[i]];
     }
-    return true;
+    return allowed != 0 && (places[name.data[0]] & FIRST) != 0;
 }
 
 bool op_scope_valid(struct slice scope)

@@ -555,7 +555,10 @@ int client_begin_for(struct hf_client *c, struct client_call *call,
     call->callback = callback;
     call->ctx = ctx;
     client_begin(c, call);
-    return client_error(error, HF_OK, "%s", "");
+    if (error != NULL) {
+        *error = (struct hf_error){.status = HF_OK};
+    }
+    return HF_OK;
 }
 
 int hf_poll(struct hf_client *c, struct pollfd *fds, size_t count, int64_t timeout_ms)

@@ -541,6 +541,7 @@ static void unlink_name(struct queue_table *t, struct queue *q)
     }
     *at = q->next_by_name;
     q->next_by_name = NULL;
+    t->found_last = NULL;
 }
 
 /* This many queues stay in the processor's cache, so a lookup need not prefetch. */
@@ -572,22 +573,30 @@ void queue_prefetch(const struct queue_table *t, uint32_t hash)
     }
 }
 
+static bool has_name(const struct queue *q, struct slice name, uint32_t kind)
+{
+    return (q->flags & QUEUE_HOLDING) == kind && slice_equal(name_of(q), name);
+}
+
 struct queue *queue_find_holding(const struct queue_table *t, struct slice name,
                                  uint32_t kind)
 {
-    struct queue *q;
+    struct queue *q = t->found_last;
 
     if (t->buckets == 0 || name.data == NULL || name.len == 0) {
         return NULL;
+    }
+    if (q != NULL && has_name(q, name, kind)) {
+        return q;
     }
     q = *bucket_by_name(t, name);
     if (q != NULL && t->count > CACHED_QUEUES) {
         prefetch_queue(q);
     }
-    while (q != NULL && ((q->flags & QUEUE_HOLDING) != kind ||
-                         !slice_equal(name_of(q), name))) {
+    while (q != NULL && !has_name(q, name, kind)) {
         q = q->next_by_name;
     }
+    ((struct queue_table *)t)->found_last = q;
     return q;
 }
 

@@ -314,6 +314,9 @@ struct queue_table {
     struct number_list flushing; /* dirty too, and sorted: the lowest number is last */
     struct number_list touched;
     struct number_list unbooked; /* Their charge may have changed: see budget.h. */
+    /* A command looks its queue up several times, and the next one often has the same. It may be
+     * NULL, and even a lookup in a constant table sets it. */
+    struct queue *found_last;
     bool out_of_memory;
 };
 
