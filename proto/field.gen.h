@@ -437,6 +437,8 @@
     X(TASK, 957, "task", "text") \
     X(ONLY_IDS, 958, "only_ids", "bool") \
     X(IN_STEPS, 959, "in_steps", "bool") \
+    X(MERGED, 983, "merged", "bool") \
+    X(MERGED_ATTEMPTS, 984, "merged_attempts", "bytes") \
     X(TOKEN_EXPIRES_AT, 985, "token_expires_at", "int")
 
 #endif

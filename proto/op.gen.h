@@ -749,6 +749,9 @@ struct op_send {
     bool reserve; /* for workers: use the reserve of a full cluster or budget */
     /* for workers: exceed `max_messages` and `max_bytes` of a full queue */
     bool overfill;
+    /* only in the log: each entry is a request of its own, and their numbers count
+     * up from `sequence` */
+    bool merged;
 };
 
 struct op_receive {
@@ -808,6 +811,9 @@ struct op_receive {
     /* only in the log: take nothing unless a receive with this attempt took
      * messages; 16 bytes */
     struct slice after_attempt;
+    /* only in the log: this is one receive for each of these attempt ids, which
+     * replace `attempt`; 16..512 bytes */
+    struct slice merged_attempts;
 };
 
 struct op_settle_entry {
@@ -880,6 +886,7 @@ struct op_settle {
     /* credit for that subscription, which it may use only for deliveries that are
      * logged after this request; 1..LIMIT_BATCH */
     uint32_t credit;
+    bool merged; /* only in the log: each entry is a request of its own */
 };
 
 /* PARKED -> READY with counters at 0: one message by id, or the oldest `count`. */

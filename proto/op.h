@@ -74,6 +74,8 @@ struct op_stamp {
 struct op_reply {
     uint64_t id;
     enum op_code op; /* not on the wire: the asker knows what it asked */
+    /* Not on the wire: the outcome of a further request of the same merged command follows. */
+    bool has_next;
     struct op_stamp stamp;
     struct op_error error; /* error.status == HF_OK: the member of the union that
                               belongs to op is valid */

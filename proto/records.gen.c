@@ -764,6 +764,10 @@ static const struct field op_send_fields[] = {
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_send, overfill), .high = 1,
      .meaning = "for workers: [exceed](limits.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
+    {.number = FIELD_MERGED, .kind = KIND_BOOL,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_send, merged), .high = 1,
+     .meaning = "only in the log: each entry is a request of its own, and their numbers count up from `sequence`"},
 };
 
 static uint64_t op_send_present(const void *base)
@@ -778,7 +782,8 @@ static uint64_t op_send_present(const void *base)
            (uint64_t)(r->in_order) << 5 |
            (uint64_t)(r->park) << 6 |
            (uint64_t)(r->reserve) << 7 |
-           (uint64_t)(r->overfill) << 8;
+           (uint64_t)(r->overfill) << 8 |
+           (uint64_t)(r->merged) << 9;
 }
 
 static const struct field op_receive_fields[] = {
@@ -849,6 +854,10 @@ static const struct field op_receive_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_receive, after_attempt), .low = 16, .high = 16,
      .meaning = "only in the log: take nothing unless a receive with this attempt took messages"},
+    {.number = FIELD_MERGED_ATTEMPTS, .kind = KIND_BYTES,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_receive, merged_attempts), .low = 16, .high = 512,
+     .meaning = "only in the log: this is one receive for each of these attempt ids, which replace `attempt`"},
 };
 
 static uint64_t op_receive_present(const void *base)
@@ -873,7 +882,8 @@ static uint64_t op_receive_present(const void *base)
            (uint64_t)(r->partitioned) << 15 |
            (uint64_t)(r->receipt.data != NULL) << 16 |
            (uint64_t)(r->user.data != NULL) << 17 |
-           (uint64_t)(r->after_attempt.data != NULL) << 18;
+           (uint64_t)(r->after_attempt.data != NULL) << 18 |
+           (uint64_t)(r->merged_attempts.data != NULL) << 19;
 }
 
 static const struct field op_settle_entry_fields[] = {
@@ -980,6 +990,10 @@ static const struct field op_settle_fields[] = {
     {.number = FIELD_CREDIT, .kind = KIND_U32, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_settle, credit), .low = 1, .high = LIMIT_BATCH,
      .meaning = "credit for that subscription, which it may use only for deliveries that are logged after this request"},
+    {.number = FIELD_MERGED, .kind = KIND_BOOL,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(11),
+     .offset = offsetof(struct op_settle, merged), .high = 1,
+     .meaning = "only in the log: each entry is a request of its own"},
 };
 
 static uint64_t op_settle_present(const void *base)
@@ -996,7 +1010,8 @@ static uint64_t op_settle_present(const void *base)
            (uint64_t)(r->backoff) << 7 |
            (uint64_t)(r->isolation != 0) << 8 |
            (uint64_t)(r->stream.data != NULL) << 9 |
-           (uint64_t)(r->credit != 0) << 10;
+           (uint64_t)(r->credit != 0) << 10 |
+           (uint64_t)(r->merged) << 11;
 }
 
 static const struct field op_kick_fields[] = {

@@ -184,6 +184,7 @@
  *      the filter of a receive can have LIMIT_RECEIVE_FILTER bytes
  *      a batch with `counted_bytes` may exceed 1 MiB by LIMIT_UNCOUNTED_BYTES
  *      a topic's history has filters of its keys and ids (routing/history_filter.h)
+ *      a SEND, SETTLE or RECEIVE can stand for several requests (machine/merged.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -128,7 +128,8 @@ void raftlog_close(struct raftlog *r);
 typedef void (*raftlog_done_fn)(void *ctx, int status, const struct op_reply *reply);
 
 /* Queue one command for the next entry. Its slices are copied. Returns HF_OK: done runs
- * exactly once, later. HF_E_NOT_LEADER, HF_E_NO_LEADER, HF_E_UNAVAILABLE,
+ * exactly once, later, not counting the outcomes with `has_next` of a merged command
+ * (machine/merged.h). HF_E_NOT_LEADER, HF_E_NO_LEADER, HF_E_UNAVAILABLE,
  * HF_E_RATE_LIMITED (the queue in front of the log is full), HF_E_MEMORY_LOW: nothing
  * happened, done will not run.
  *

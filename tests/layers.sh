@@ -92,7 +92,7 @@ room_of()
     case "$1" in
         raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/space_use.h|raftlog/machine/machine.h|raftlog/machine/undo/removable.h) room=interface ;;
         raftlog/machine/history/explain.h|raftlog/machine/history/levels.h|raftlog/machine/frozen/frozen.h|raftlog/tunnel.h) room=interface ;;
-        raftlog/machine/frozen/activity.h|raftlog/machine/frozen/quarantine.h) room=interface ;;
+        raftlog/machine/frozen/activity.h|raftlog/machine/frozen/quarantine.h|raftlog/machine/merged.h) room=interface ;;
         raftlog/failure.*|raftlog/machine/admission/room.h|raftlog/machine/date_offset.h) room=interface ;;
         raftlog/machine/seen_time.h|raftlog/machine/monitored.h|raftlog/machine/lease/consumer_access.h) room=interface ;;
         raftlog/machine/access/namesake.h) room=interface ;;

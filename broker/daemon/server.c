@@ -126,7 +126,9 @@ static void server_on_applied(void *ctx)
     /* Every node routes held messages, but the sum over the nodes must count each once. */
     s->metrics.unrouted += leader_active(s->leader) ? unrouted : 0;
     s->metrics.copies_skipped += leader_active(s->leader) ? skipped : 0;
+    dispatch_begin_round(s->dispatch);
     leader_applied(s->leader);
+    dispatch_end_round(s->dispatch);
 }
 
 static void server_on_leader(void *ctx)

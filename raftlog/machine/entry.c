@@ -17,6 +17,7 @@
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cancel_attempt.h"
+#include "raftlog/machine/merged.h"
 #include "raftlog/machine/preload/prefetch.h"
 #include "raftlog/machine/frozen/skip.h"
 #include "raftlog/machine/cost/steps.h"
@@ -141,17 +142,21 @@ static bool deletes_frozen_target(struct machine *m, const struct op_request *re
            frozen_find(m, FROZEN_TOPIC, request->topic_delete.topic, &record);
 }
 
-/* Sets `worst` to the worst case of the command, unless the store fails. Returns false if the
- * command has not begun, because it needs another step of preparation. `request` is only space for
- * the decoded command, which m->activity refers to. */
-static bool apply_command(struct machine *m, const struct command *c,
-                          struct op_request *request, struct op_reply *reply,
-                          bool wanted, struct cost *worst)
-{
-    struct apply a = {
-        .command = c, .request = request, .reply = reply, .wanted = wanted};
-    int rc;
+/* A command that is being applied. */
+struct applying {
+    struct command command;
+    uint32_t number; /* within its entry */
+    struct op_request
+        request; /* the decoded command, or the present one of its merged requests */
+    uint32_t requests_left; /* the merged requests behind that one */
+    machine_outcome_fn outcome;
+    void *ctx;
+};
 
+/* Returns false if the command is a client's request. */
+static bool apply_own_command(struct machine *m, const struct command *c,
+                              struct op_reply *reply, struct cost *worst)
+{
     switch (c->type) {
     case COMMAND_FIRE:
         apply_fire_command(m, c, reply, worst);
@@ -173,24 +178,62 @@ static bool apply_command(struct machine *m, const struct command *c,
         skip_apply(m, c->body, worst);
         return true;
     default:
-        break;
+        return false;
     }
-    if (op_name(c->type) == NULL || !op_is_logged((enum op_code)c->type)) {
-        stop_at_command(m);
-        return true;
+}
+
+/* Decode the first request of the command. False: the store has failed. */
+static bool decode_command(struct machine *m, struct applying *c,
+                           struct op_error *error)
+{
+    const enum op_code op = (enum op_code)c->command.type;
+    int rc = HF_E_UNSUPPORTED;
+
+    if (op_name(op) != NULL && op_is_logged(op)) {
+        rc = op_decode_logged(c->command.body, op, m->level, &m->arena, &c->request,
+                              error);
     }
-    reply->op = (enum op_code)c->type;
-    rc = op_decode_logged(c->body, reply->op, m->level, &m->arena, request,
-                          &reply->error);
     if (rc == HF_E_MEMORY_LOW) {
         store_fail(m->store, rc);
-        return true;
+        return false;
     }
     if (rc != HF_OK) {
         stop_at_command(m);
+        return false;
+    }
+    c->requests_left = merged_count(&c->request) - 1;
+    merged_first(&c->request);
+    if (c->requests_left > 0) {
+        /* The arena is reset after each request, so the decoded command moves out of its way. */
+        const struct arena decoded = m->arena;
+
+        m->arena = m->merged_arena;
+        m->merged_arena = decoded;
+        arena_reset(&m->arena);
+    }
+    return true;
+}
+
+/* Apply the command, or the next of its merged requests. Sets `worst` to the worst case of that,
+ * unless the store fails. Returns false if the command has not begun, because it needs another step
+ * of preparation. */
+static bool apply_command(struct machine *m, struct applying *c, struct op_reply *reply,
+                          struct cost *worst)
+{
+    const struct op_request *request = &c->request;
+    const struct apply a = {.command = &c->command,
+                            .request = request,
+                            .reply = reply,
+                            .wanted = c->outcome != NULL};
+
+    if (c->requests_left > 0) {
+        c->requests_left--;
+        merged_next(&c->request);
+    } else if (apply_own_command(m, &c->command, reply, worst) ||
+               !decode_command(m, c, &reply->error)) {
         return true;
     }
-    request->op = reply->op;
+    reply->op = request->op;
     m->activity.request = request;
     m->activity.has_nothing_to_freeze =
         creates_its_target(m, request) || deletes_frozen_target(m, request);
@@ -218,34 +261,25 @@ static bool apply_command(struct machine *m, const struct command *c,
     return true;
 }
 
-/* Apply the next command of the entry, report its outcome, and return the size of its cost. */
-static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
-                           machine_outcome_fn outcome, void *ctx)
+/* Call apply_command, report the outcome, and add the size of the cost to *size. Returns what
+ * apply_command has returned. */
+static bool apply_and_report(struct machine *m, struct applying *c, uint64_t *size)
 {
-    const struct entry_reader before = *reader;
-    const uint32_t number = m->commands_begun++;
     const struct op_request *decoded;
     struct cost_meter meter;
-    struct command command;
-    struct op_request request;
     struct op_reply reply;
     struct cost worst = {0};
     struct cost cost;
     bool has_begun;
-    int rc = entry_next(reader, &command);
 
-    if (rc != HF_OK) {
-        store_fail(m->store, rc);
-        return 0;
-    }
     memset(&reply, 0, sizeof reply);
     cost_begin(m, &meter);
     m->activity = (struct activity){.in_entry = true,
                                     .in_command = true,
-                                    .type = command.type,
+                                    .type = c->command.type,
                                     .meter = &meter,
                                     .worst = &worst};
-    has_begun = apply_command(m, &command, &request, &reply, outcome != NULL, &worst);
+    has_begun = apply_command(m, c, &reply, &worst);
     if (m->complete_count > 0) {
         cost_add(&worst, &(struct cost){.reads = 1}, m->complete_count);
         final_job_after_command(m);
@@ -253,30 +287,55 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     budget_book(m);
     decoded = m->activity.request;
     m->activity = (struct activity){.in_entry = true};
-    if (!has_begun) {
-        *reader = before;
-        m->commands_begun = number;
-        arena_reset(&m->arena);
-        return m->step_size;
+    if (!has_begun || store_status(m->store) != HF_OK) {
+        return has_begun;
     }
-    if (store_status(m->store) != HF_OK) {
-        return 0;
-    }
-    cost = cost_end(m, &meter, command.type, worst);
+    cost = cost_end(m, &meter, c->command.type, worst);
+    *size += cost_size(&cost);
     m->chain = machine_mix(m->chain,
                            ((uint64_t)reply.op << 32) ^ (uint64_t)-reply.error.status);
-    if (outcome != NULL) {
+    if (c->outcome != NULL) {
+        reply.has_next = c->requests_left > 0;
         reply.stamp.term = m->term;
         reply.stamp.index = m->applied;
         reply.stamp.cluster_ms = m->now_ms;
         /* Only this node responds, so a failure in that is none of the command. */
-        m->activity.type = command.type;
+        m->activity.type = c->command.type;
         m->activity.request = decoded;
-        outcome(ctx, number, &reply);
+        c->outcome(c->ctx, c->number, &reply);
         m->activity = (struct activity){.in_entry = true};
     }
-    arena_reset(&m->arena);
-    return cost_size(&cost);
+    return true;
+}
+
+/* Apply the next command of the entry, report its outcomes, and return the size of its cost. */
+static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
+                           machine_outcome_fn outcome, void *ctx)
+{
+    const struct entry_reader before = *reader;
+    struct applying c; /* The large request is filled when it is decoded. */
+    uint64_t size = 0;
+    bool has_begun;
+    int rc = entry_next(reader, &c.command);
+
+    c.number = m->commands_begun++;
+    c.requests_left = 0;
+    c.outcome = outcome;
+    c.ctx = ctx;
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+        return 0;
+    }
+    do {
+        has_begun = apply_and_report(m, &c, &size);
+        arena_reset(&m->arena);
+    } while (c.requests_left > 0 && store_status(m->store) == HF_OK);
+    if (!has_begun) {
+        *reader = before;
+        m->commands_begun = c.number;
+        return m->step_size;
+    }
+    return size;
 }
 
 /* Open the entry at the first command that is not applied yet. */

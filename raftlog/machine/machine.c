@@ -338,6 +338,7 @@ int machine_open(const struct machine_config *config, struct machine **out, char
     }
     arena_init(&m->arena, STEP(COMMAND_ARENA_BYTES));
     arena_init(&m->check_arena, STEP(COMMAND_ARENA_BYTES));
+    arena_init(&m->merged_arena, STEP(COMMAND_ARENA_BYTES));
     match_ahead_init(&m->match_ahead);
     m->quota_bytes = config->quota_bytes;
     m->run_records = config->run_records;
@@ -391,6 +392,7 @@ void machine_close(struct machine *m)
     free(m->kinds);
     arena_done(&m->arena);
     arena_done(&m->check_arena);
+    arena_done(&m->merged_arena);
     op_buffer_done(&m->scratch);
     free(m);
 }

@@ -110,7 +110,8 @@ bool machine_is_new(const struct machine *m);
 
 /* Called for each command of an entry, in order, with its outcome. The reply's slices
  * (bodies in the store included) are valid during the call only. reply->op is the op;
- * for FIRE, GRACE and LEVEL reply->op is 0. */
+ * for FIRE, GRACE and LEVEL reply->op is 0. A merged command has one outcome for each of its
+ * requests, and all but the last have `has_next` (merged.h). */
 typedef void (*machine_outcome_fn)(void *ctx, uint32_t command,
                                    const struct op_reply *reply);
 

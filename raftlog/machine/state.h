@@ -80,6 +80,7 @@ struct machine {
     struct arena arena; /* of the command being applied, or the request being checked */
     struct arena
         check_arena; /* stands in while checking: an outcome may be in use meanwhile */
+    struct arena merged_arena; /* holds a merged command while its requests are applied */
 
     uint32_t level; /* of the cluster; decisions depend on it, never on the program */
     /* The index and term of the last entry that is applied, at least in part. */

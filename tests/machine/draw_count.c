@@ -104,7 +104,7 @@ static void count_map(uint64_t *at, const struct record *record, struct pack_rea
     pack_leave(r);
 }
 
-static void count_fields(struct draw_counts *c, const struct op_request *q)
+void draw_count_fields(struct draw_counts *c, const struct op_request *q)
 {
     const struct record *record = record_of_request(q->op);
     struct op_buffer bytes = {0};
@@ -145,7 +145,7 @@ void draw_count(struct draw_counts *c, const struct op_request *q,
     int status = reply->error.status;
 
     c->requests += op_is_logged(q->op);
-    count_fields(c, q);
+    draw_count_fields(c, q);
     if (q->op == OP_TX) {
         count_tx(c, &q->tx, &reply->error);
         return;

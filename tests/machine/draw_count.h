@@ -24,6 +24,8 @@ struct draw_counts {
 
 void draw_count(struct draw_counts *c, const struct op_request *q,
                 const struct op_reply *reply);
+/* Only the fields, for a merged command, whose requests are counted singly. */
+void draw_count_fields(struct draw_counts *c, const struct op_request *q);
 void draw_counts_add(struct draw_counts *to, const struct draw_counts *from);
 /* One line for each operation and kind. */
 void draw_counts_print(const struct draw_counts *c);

@@ -56,6 +56,30 @@ bool episode_catch_up(struct episode *e)
            follow_bundles(e) && compare_changed(e);
 }
 
+bool episode_judge(struct episode *e, const struct op_request *q,
+                   const struct model_config *config, const struct op_reply *reply,
+                   bool was_logged)
+{
+    /* A malformed request is not logged, and fails whatever is frozen. */
+    if (was_logged && model_frozen_rejects(&e->model, q)
+            ? !model_same_status(&e->model, reply->error.status, HF_E_FROZEN)
+            : !model_apply(&e->model, q, config, reply)) {
+        (void)episode_fail(e, op_name(q->op));
+        explain(e, &reply->error);
+        for (uint32_t i = 0; q->op == OP_SEND && i < reply->send.count; i++) {
+            explain(e, &reply->send.results[i].error);
+        }
+        for (uint32_t i = 0; q->op == OP_SETTLE && i < reply->settle.count; i++) {
+            explain(e, &reply->settle.results[i].error);
+        }
+        return false;
+    }
+    if (reply->error.status == HF_OK) {
+        keep_receipts(e, q, reply);
+    }
+    return true;
+}
+
 static bool do_one(struct episode *e, struct op_request q,
                    const struct model_config *config, struct op_reply **out)
 {
@@ -79,18 +103,7 @@ static bool do_one(struct episode *e, struct op_request q,
     if (e->rig.index != index) { /* a request that is not logged brings no stamp */
         model_time(&e->model, e->rig.now_ms);
     }
-    /* A malformed request is not logged, and fails whatever is frozen. */
-    if (e->rig.index != index && model_frozen_rejects(&e->model, &q)
-            ? !model_same_status(&e->model, reply->error.status, HF_E_FROZEN)
-            : !model_apply(&e->model, &q, config, reply)) {
-        (void)episode_fail(e, op_name(q.op));
-        explain(e, &reply->error);
-        for (uint32_t i = 0; q.op == OP_SEND && i < reply->send.count; i++) {
-            explain(e, &reply->send.results[i].error);
-        }
-        for (uint32_t i = 0; q.op == OP_SETTLE && i < reply->settle.count; i++) {
-            explain(e, &reply->settle.results[i].error);
-        }
+    if (!episode_judge(e, &q, config, reply, e->rig.index != index)) {
         return false;
     }
     /* What is refused before it is proposed must be refused when it is applied. */
@@ -100,9 +113,6 @@ static bool do_one(struct episode *e, struct op_request q,
                        "the check says %d (%.*s), apply does it", rc,
                        (int)checked.message.len, (const char *)checked.message.data);
         return episode_fail(e, op_name(q.op));
-    }
-    if (reply->error.status == HF_OK) {
-        keep_receipts(e, &q, reply);
     }
     *out = reply;
     return episode_catch_up(e);
@@ -227,6 +237,9 @@ static bool do_request(struct episode *e)
     uint32_t item;
 
     (e->is_search ? draw_for_search : draw_request)(e, &q, &config);
+    if (e->is_search && draw_merged(e, &q)) {
+        return episode_do_merged(e, &q);
+    }
     if (!do_one(e, q, &config, &reply)) {
         return false;
     }

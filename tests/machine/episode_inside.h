@@ -2,6 +2,7 @@
  *
  *   episode.c     one command after the other, crashes, copies
  *   episode_leader.c  FIRE and the other commands that are no requests
+ *   episode_merged.c  several requests in one command
  *   compare.c     everything that can be looked at, held against the model
  *   compare_stored.c  each message, right after it has changed
  *   draw.c        requests about messages
@@ -114,6 +115,14 @@ void draw_more_fields(struct episode *e, struct op_request *q);
 /* Draw a request for a combination that this episode has not reached. False: it found none. */
 bool draw_aimed(struct episode *e, struct op_request *q, struct model_config *config);
 
+/* Sometimes turn a drawn request into a merged command, and return true. */
+bool draw_merged(struct episode *e, struct op_request *q);
+bool episode_do_merged(struct episode *e, const struct op_request *q);
+
+/* Compare the outcome of one request with the model, which then follows it. */
+bool episode_judge(struct episode *e, const struct op_request *q,
+                   const struct model_config *config, const struct op_reply *reply,
+                   bool was_logged);
 /* False; `what` and the model's reason are kept. */
 bool episode_fail(struct episode *e, const char *what);
 bool episode_compare(struct episode *e);

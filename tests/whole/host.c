@@ -234,7 +234,9 @@ static void on_applied(void *ctx)
 {
     struct process *p = ctx;
 
+    dispatch_begin_round(p->dispatch);
     leader_applied(p->leader);
+    dispatch_end_round(p->dispatch);
 }
 
 static void on_leader(void *ctx)

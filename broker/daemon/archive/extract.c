@@ -192,6 +192,9 @@ static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply
 {
     struct extraction *x = ctx;
 
+    if (reply->has_next) {
+        return; /* The command has not ended yet. */
+    }
     if (command < LIMIT_ENTRY_COMMANDS && x->chosen[command]) {
         if (x->record->index != x->job->entry || x->next.len == 0) {
             cursor_keep(&x->next, cursor_of(x, reply));

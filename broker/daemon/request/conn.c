@@ -306,7 +306,9 @@ void conn_process(struct conn *c)
 {
     const enum turn_lane previous = c->set->turn->current;
 
+    dispatch_begin_round(c->set->dispatch);
     conn_take_frames(c);
+    dispatch_end_round(c->set->dispatch);
     (void)turn_switch(c->set->turn, previous);
     if (c->state == CONN_OPEN && c->kind == CONN_RELAYING) {
         conn_relay_forward(c);

@@ -87,6 +87,7 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
     d->cold_reads_end = &d->cold_reads;
     d->watches_turn.go_on = check_watches;
     share_init(&d->share, monotonic_us);
+    merge_init(&d->merge);
     turn_init(&d->turn, uv_hrtime);
     d->guesses.is_lenient = true;
     arena_init(&d->arena, DISPATCH_ARENA_BYTES);
@@ -103,6 +104,7 @@ void dispatch_close(struct dispatch *d)
     read_forget(d);
     handover_forget(d);
     inspect_close(&d->inspect);
+    merge_done(&d->merge);
     rejections_done(&d->rejections);
     arena_done(&d->arena);
     op_buffer_done(&d->scratch);
@@ -286,7 +288,9 @@ bool dispatch_go_on(struct dispatch *d)
     if (d->watches.to_check != NULL && !turn_waits(&d->watches_turn)) {
         turn_wait(&d->turn, TURN_WAKEUPS, &d->watches_turn);
     }
+    dispatch_begin_round(d);
     turn_serve(&d->turn);
+    dispatch_end_round(d);
     return again || d->turn.waiting > 0;
 }
 

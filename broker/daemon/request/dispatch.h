@@ -182,6 +182,11 @@ size_t dispatch_step_bytes(enum op_code op, size_t bytes);
 int dispatch_request(struct dispatch *d, struct dispatch_session *s,
                      struct slice message, uint64_t start_ns);
 
+/* Between these two calls, adjacent single requests share their commands (merge.h). Both belong to
+ * one callback of the event loop. */
+void dispatch_begin_round(struct dispatch *d);
+void dispatch_end_round(struct dispatch *d);
+
 /* Begin a turn of the loop: serve those who wait for one (turn.h), among them the reads that
  * waited for the disk or for a majority, and take a step of counting dead letters. True: there
  * is more to do, the loop must not sleep. */

@@ -10,6 +10,7 @@
 #include "broker/daemon/request/dispatch.h"
 #include "broker/daemon/request/job_watch.h"
 #include "broker/daemon/request/lease_watch.h"
+#include "broker/daemon/request/merge.h"
 #include "broker/daemon/request/rejected.h"
 
 /* What one request may decode to: LIMIT_BATCH entries of a send are the largest. */
@@ -98,6 +99,7 @@ struct dispatch {
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
     struct lockout *lockouts; /* requests that end a user's access; lockout.c */
+    struct merge merge;
     struct attempts attempts;
     struct lease_watches watches;
     struct turn_waiter watches_turn;
@@ -142,6 +144,8 @@ void request_refuse(struct request *r, int status);
 void request_charge(struct request *r, uint32_t weight);
 /* The same for a claim, which weighs the messages that were reserved for it. */
 void request_charge_claim(struct request *r, const struct waiter *w);
+/* Take that back. */
+void request_refund(struct request *r);
 /* That command has ended with this status. */
 void request_settle(struct request *r, int status);
 /* The outcome of the machine as the answer to this request. */

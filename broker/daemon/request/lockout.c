@@ -114,7 +114,7 @@ static int propose(struct lockout *l, const struct op_request *request,
         0; /* It must overtake nothing (raftlog/node/apply/delayed.h). */
     command.records = machine_records(raftlog_machine(d->log), request);
     command.target = access_target(request);
-    return raftlog_propose(d->log, &command, done, l);
+    return merge_propose_alone(d, &command, done, l);
 }
 
 static void begin_search(struct lockout *l);

@@ -249,6 +249,15 @@ static bool is_small(const struct op_request *request, uint32_t records,
     return share_weight(may_name_keys ? 1 : records, fields.len) <= SMALL_WEIGHT;
 }
 
+static bool may_merge(const struct dispatch *d, const struct op_request *request,
+                      uint32_t records, struct slice fields)
+{
+    const bool is_single = (request->op == OP_SEND && request->send.count == 1) ||
+                           (request->op == OP_SETTLE && request->settle.count == 1);
+
+    return is_single && is_small(request, records, fields) && merge_is_possible(d);
+}
+
 static void refuse_for_space(struct dispatch *d, struct dispatch_session *s,
                              const struct op_request *request, uint64_t start_ns)
 {
@@ -357,14 +366,16 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     if (PLANTED(ack_before_commit) && request->op == OP_SETTLE &&
         request->settle.kind == SETTLE_ACK) {
         answer_early(d, r, &request->settle);
-        (void)raftlog_propose(d->log, &command, release_on_done, d);
+        (void)merge_propose_alone(d, &command, release_on_done, d);
         session_unhold(s, &request->settle);
         return;
     }
     if (request->op == OP_TX) {
         request_note_settled(r, &request->tx);
     }
-    rc = raftlog_propose(d->log, &command, request_on_done, r);
+    rc = may_merge(d, request, records, fields)
+             ? merge_propose(d, &command, request_on_done, r)
+             : merge_propose_alone(d, &command, request_on_done, r);
     if (rc != HF_OK) {
         request_refuse(r, rc);
         return;

@@ -64,7 +64,7 @@ static int propose_cancels(struct dispatch *d, struct request *r,
     }
     command = command_of(d, r->session, tx->op, fields);
     command.records = machine_records(raftlog_machine(d->log), tx);
-    rc = raftlog_propose(d->log, &command, done, is_awaited ? r : NULL);
+    rc = merge_propose_alone(d, &command, done, is_awaited ? r : NULL);
     if (rc == HF_OK && is_awaited) {
         request_charge(r, share_weight(command.records, fields.len));
     }

@@ -228,7 +228,9 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
                 raftlog_machine(d->log), w->wants[i].queue, max, r->filter, &r->check);
             command.order_bits |= UINT64_C(1) << w->wants[i].queue % 64;
         }
-        rc = raftlog_propose(d->log, &command, receive_on_claimed, r);
+        rc = r->request.op == OP_RECEIVE && command.records == 1 && merge_is_possible(d)
+                 ? merge_propose(d, &command, receive_on_claimed, &r->request)
+                 : merge_propose_alone(d, &command, receive_on_claimed, r);
     }
     if (rc != HF_OK) {
         leader_unclaimed(d->leader, w);

@@ -24,6 +24,12 @@ void request_charge_claim(struct request *r, const struct waiter *w)
     request_charge(r, share_claim_weight(account_of(r), count > 0 ? count : w->max));
 }
 
+void request_refund(struct request *r)
+{
+    share_settle(&r->dispatch->share, account_of(r), r->ticket, false);
+    r->ticket = (struct share_ticket){.weight = 0};
+}
+
 void request_settle(struct request *r, int status)
 {
     share_settle(&r->dispatch->share, account_of(r), r->ticket, status == HF_OK);

@@ -37,7 +37,7 @@ static int release_leases(struct dispatch *d, struct slice queue,
     command.records = count;
     command.connection =
         undelivered ? 0 : closed->number; /* It follows only its own writes. */
-    return raftlog_propose(d->log, &command, done, ctx);
+    return merge_propose_alone(d, &command, done, ctx);
 }
 
 void release_undelivered(struct dispatch *d, const struct op_receive_reply *receive)

@@ -242,7 +242,7 @@ static void cancel_next(struct subscription *sub)
     if (rc == HF_OK) {
         command = command_of(d, sub->request.session, OP_RECEIVE_CANCEL, fields);
         command.records = LIMIT_BATCH;
-        rc = raftlog_propose(d->log, &command, on_cancelled, sub);
+        rc = merge_propose_alone(d, &command, on_cancelled, sub);
     }
     if (rc != HF_OK) {
         finish(sub, rc);
@@ -534,7 +534,7 @@ static int propose_claim(struct subscription_claim *claim)
         command_for_consumer(d, sub->request.session, OP_RECEIVE, fields, sub->wanted.consumer);
     command.records = machine_records(raftlog_machine(d->log), &request);
     command.order_bits = UINT64_C(1) << claim->want.queue % 64;
-    return raftlog_propose(d->log, &command, on_claimed, claim);
+    return merge_propose_alone(d, &command, on_claimed, claim);
 }
 
 void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)

@@ -558,6 +558,8 @@ class Field:
     TASK: Final = 957
     ONLY_IDS: Final = 958
     IN_STEPS: Final = 959
+    MERGED: Final = 983
+    MERGED_ATTEMPTS: Final = 984
     TOKEN_EXPIRES_AT: Final = 985
 
 

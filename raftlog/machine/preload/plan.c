@@ -2,6 +2,7 @@
 #include "raftlog/machine/preload/plan.h"
 
 #include "proto/crc32c.h"
+#include "raftlog/machine/merged.h"
 #include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/preload/reads.h"
 #include "raftlog/machine/frozen/quarantine.h"
@@ -240,7 +241,9 @@ static void examine_other(struct examination *x, const struct op_request *r)
 static void examine_session(struct examination *x, const struct op_request *r)
 {
     if (r->op == OP_SEND) {
-        results_of_sequence(&x->reads, r->send.session, r->send.sequence);
+        for (uint32_t i = 0; i < merged_count(r); i++) {
+            results_of_sequence(&x->reads, r->send.session, r->send.sequence + i);
+        }
     } else if (r->op == OP_PUBLISH) {
         results_of_sequence(&x->reads, r->publish.session, r->publish.sequence);
     } else if (r->op == OP_TOPIC_PREPARE) {
@@ -268,7 +271,9 @@ static void examine_request(struct examination *x, const struct command *c)
         examine_session(x, &request);
     }
     if (c->type == OP_RECEIVE) {
-        examine_receive(x, &request.receive);
+        for (uint32_t i = merged_count(&request); i > 0; i--) {
+            examine_receive(x, &request.receive);
+        }
     } else if (c->type == OP_SETTLE && request.settle.kind != SETTLE_EXTEND) {
         examine_settle(x, request.settle.queue, request.settle.entries,
                        request.settle.count);

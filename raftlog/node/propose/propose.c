@@ -291,7 +291,8 @@ void propose_outcome(void *batch, uint32_t command, const struct op_reply *reply
     CHECK(command == b->answered);
     CHECK(command < b->count);
 
-    w = b->waiters[b->answered++];
+    w = b->waiters[b->answered];
+    b->answered += !reply->has_next;
     w.done(w.ctx, HF_OK, reply);
 }
 

@@ -15,6 +15,7 @@
 #include "raftlog/machine/frozen/activity.h"
 #include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/machine/frozen/quarantine.h"
+#include "raftlog/machine/merged.h"
 #include "raftlog/raftlog.h"
 #include "tests/lib/test.h"
 
@@ -60,6 +61,7 @@ static struct {
     int64_t now_ms;
     int64_t date_offset_ms;
     int64_t clock_ms;
+    uint32_t level; /* 0 = the highest */
     uint64_t term;
     uint64_t leader_id;
     const char *leader_address;
@@ -825,7 +827,7 @@ uint64_t machine_store_bytes(const struct machine *m)
 uint32_t machine_level(const struct machine *m)
 {
     (void)m;
-    return LEVEL_HIGHEST;
+    return fake.level != 0 ? fake.level : LEVEL_HIGHEST;
 }
 
 bool machine_knows_attempt(struct machine *m, const struct op_receive *op)
@@ -1109,12 +1111,30 @@ static void fake_apply_fire(struct slice body)
     }
 }
 
+static void fake_apply_request(const struct op_request *request, struct op_reply *reply)
+{
+    switch (request->op) {
+    case OP_RECEIVE:
+        fake_apply_receive(&request->receive, reply);
+        break;
+    case OP_SEND:
+        fake_apply_send(&request->send, reply);
+        break;
+    case OP_SETTLE:
+        fake_apply_settle(&request->settle, reply);
+        break;
+    default:
+        break;
+    }
+}
+
 static void fake_outcome(const struct fake_command *c, struct op_reply *reply)
 {
     struct slice body = slice_of(c->body, c->body_len);
     struct op_error error = {0};
     struct op_request request;
     struct arena arena;
+    uint32_t left;
 
     memset(reply, 0, sizeof *reply);
     reply->stamp = (struct op_stamp){3, ++fake.applied, fake.now_ms};
@@ -1131,21 +1151,39 @@ static void fake_outcome(const struct fake_command *c, struct op_reply *reply)
     reply->op = c->type;
     assert_int_equal(
         op_decode_fields(body, (enum op_code)c->type, &arena, &request, &error), HF_OK);
-    switch (c->type) {
-    case OP_RECEIVE:
-        fake_apply_receive(&request.receive, reply);
-        break;
-    case OP_SEND:
-        fake_apply_send(&request.send, reply);
-        break;
-    case OP_SETTLE:
-        fake_apply_settle(&request.settle, reply);
-        break;
-    default:
-        break;
+    left = merged_count(&request);
+    merged_first(&request);
+    while (left-- > 0) {
+        struct op_reply own = *reply;
+
+        fake_apply_request(&request, &own);
+        own.has_next = left > 0;
+        c->done(c->ctx, HF_OK, &own);
+        if (own.has_next) {
+            merged_next(&request);
+        }
     }
-    c->done(c->ctx, HF_OK, reply);
     arena_done(&arena);
+}
+
+/* The requests in the commands that are proposed now. */
+__attribute__((unused)) static uint32_t fake_requests(void)
+{
+    uint32_t requests = 0;
+    struct arena arena;
+
+    arena_init(&arena, 8u << 20);
+    for (const struct fake_command *c = fake.commands; c < fake.commands + fake.count; c++) {
+        struct op_error error = {0};
+        struct op_request request;
+
+        assert_int_equal(op_decode_fields(slice_of(c->body, c->body_len), (enum op_code)c->type,
+                                          &arena, &request, &error),
+                         HF_OK);
+        requests += merged_count(&request);
+    }
+    arena_done(&arena);
+    return requests;
 }
 
 /* Apply, or end with `status`, everything that is proposed now. */

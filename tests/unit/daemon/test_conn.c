@@ -527,13 +527,13 @@ static void requests_in_flight_are_bounded(void **state)
     for (int i = 0; i < 50; i++) {
         turn();
     }
-    assert_int_equal(fake.count, LIMIT_REQUESTS_IN_FLIGHT);
+    assert_int_equal(fake_requests(), LIMIT_REQUESTS_IN_FLIGHT);
     assert_int_equal(metrics.reads_paused, 1);
     apply();
-    while (fake.count < 500) {
+    while (fake_requests() < 500) {
         turn();
     }
-    assert_int_equal(fake.count, 500);
+    assert_int_equal(fake_requests(), 500);
     apply();
     peer_await_answers(p, 1 + LIMIT_REQUESTS_IN_FLIGHT + 500);
     op_buffer_done(&b);
@@ -798,7 +798,7 @@ static void requests_a_second_are_bounded(void **state)
     peer_await_answers(p, 1 + 40 - 5);
     assert_int_equal(p->last_status, HF_E_RATE_LIMITED);
     assert_int_equal(metrics.rate_limited, 35);
-    assert_int_equal(fake.count, 5);
+    assert_int_equal(fake_requests(), 5);
     apply();
     peer_await_answers(p, 1 + 40);
     op_buffer_done(&b);
