@@ -180,23 +180,38 @@ void client_land(struct hf_client *c, struct client_call *call)
 
 /* ---- begin and end ---- */
 
-struct client_call *client_call_new(enum op_code op)
+struct client_call *client_call_with_room(enum op_code op, size_t array_bytes, size_t bytes)
 {
-    struct client_call *call = calloc(1, sizeof *call);
+    struct client_call *call = malloc(sizeof *call + array_bytes + bytes);
 
-    if (call != NULL) {
-        call->request.op = op;
-        call->node = -1;
-        call->link = -1;
-        call->heap = true;
+    if (call == NULL) {
+        return NULL;
+    }
+    memset(call, 0, sizeof *call + array_bytes);
+    call->request.op = op;
+    call->node = -1;
+    call->link = -1;
+    call->heap = true;
+    call->has_room = array_bytes + bytes > 0;
+    if (call->has_room) {
+        call->array = call + 1;
+        call->bytes.data = (uint8_t *)call->array + array_bytes;
+        call->bytes.capacity = bytes;
     }
     return call;
 }
 
+struct client_call *client_call_new(enum op_code op)
+{
+    return client_call_with_room(op, 0, 0);
+}
+
 void client_call_free(struct client_call *call)
 {
-    op_buffer_done(&call->bytes);
-    free(call->array);
+    if (!call->has_room) {
+        op_buffer_done(&call->bytes);
+        free(call->array);
+    }
     free(call->results);
     free(call->places);
     if (call->heap) {

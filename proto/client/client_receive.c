@@ -152,25 +152,21 @@ static int check_receive(const struct hf_receive *r, struct hf_error *error)
 static struct client_call *prepare_receive(struct hf_client *c,
                                            const struct hf_receive *r, bool copy)
 {
-    struct client_call *call = client_call_new(OP_RECEIVE);
+    struct client_call *call;
     struct op_receive *op;
     struct slice *queues;
     size_t size = r->filter != NULL ? strlen(r->filter) : 0;
 
-    if (call == NULL) {
-        return NULL;
-    }
-    op = &call->request.receive;
-    queues = calloc(r->queue_count, sizeof *queues);
-    call->array = queues;
     size += r->session != NULL ? HF_SESSION_BYTES : 0;
     for (size_t i = 0; i < r->queue_count; i++) {
         size += strlen(r->queues[i]);
     }
-    if (queues == NULL || (copy && op_buffer_reserve(&call->bytes, size) == NULL)) {
-        client_call_free(call);
+    call = client_call_with_room(OP_RECEIVE, r->queue_count * sizeof *queues, copy ? size : 0);
+    if (call == NULL) {
         return NULL;
     }
+    op = &call->request.receive;
+    queues = call->array;
     for (size_t i = 0; i < r->queue_count; i++) {
         queues[i] = client_keep(call, slice_text(r->queues[i]), copy);
     }

@@ -103,22 +103,18 @@ static struct client_call *prepare_send(enum op_code op, const char *name,
                                         const struct hf_send_entry *entries,
                                         size_t count, bool copy)
 {
-    struct client_call *call = client_call_new(op);
+    struct client_call *call;
     struct op_send_entry *list;
     size_t size = (copy ? strlen(name) : 0) + client_part_of_size(part_of, copy);
 
-    if (call == NULL) {
-        return NULL;
-    }
-    list = calloc(count, sizeof *list);
-    call->array = list;
     for (size_t i = 0; i < count; i++) {
         size += client_entry_size(&entries[i], copy);
     }
-    if (list == NULL || (size > 0 && op_buffer_reserve(&call->bytes, size) == NULL)) {
-        client_call_free(call);
+    call = client_call_with_room(op, count * sizeof *list, size);
+    if (call == NULL) {
         return NULL;
     }
+    list = call->array;
     if (op == OP_PUBLISH) {
         call->request.publish.topic = client_keep(call, slice_text(name), copy);
         call->request.publish.entries = list;

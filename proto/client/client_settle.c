@@ -15,23 +15,19 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
                                           size_t count, struct client_settle_flags flags,
                                           bool copy)
 {
-    struct client_call *call = client_call_new(OP_SETTLE);
+    struct client_call *call;
     struct op_settle_entry *list;
-    size_t size = strlen(queue) + flags.checkpoint.len;
+    size_t size = strlen(queue) + count * flags.checkpoint.len;
 
-    if (call == NULL) {
-        return NULL;
-    }
-    list = calloc(count, sizeof *list);
-    call->array = list;
     for (size_t i = 0; i < count; i++) {
         size += entries[i].receipt.len + entries[i].reason.len;
         size += flags.outputs != NULL ? flags.outputs[i].len : 0;
     }
-    if (list == NULL || (copy && op_buffer_reserve(&call->bytes, size) == NULL)) {
-        client_call_free(call);
+    call = client_call_with_room(OP_SETTLE, count * sizeof *list, copy ? size : 0);
+    if (call == NULL) {
         return NULL;
     }
+    list = call->array;
     call->request.settle.queue = client_keep(call, slice_text(queue), copy);
     call->request.settle.kind = (enum settle_kind)kind;
     for (size_t i = 0; i < count; i++) {

@@ -41,6 +41,7 @@ struct client_call {
     bool
         whole; /* of a batch: its answer is for the caller, also when it refuses a part */
     bool heap;                   /* free it when it has ended */
+    bool has_room;               /* `array` and `bytes` are part of its allocation */
     bool is_given_up;            /* It is not repeated after a rejection. */
     bool gathers;                /* it may still become a member of a batch */
     struct client_call *members; /* of such a batch, linked by `next` */
@@ -76,6 +77,10 @@ struct client_call {
 
 int64_t client_now_ms(void);
 
+/* Like client_call_new, with a zeroed `array` and an empty `bytes` of these sizes in the same allocation.
+ * Neither can grow. */
+struct client_call *client_call_with_room(enum op_code op, size_t array_bytes,
+                                          size_t bytes);
 /* Zeroed, on the heap; NULL when out of memory. client_begin takes it. */
 struct client_call *client_call_new(enum op_code op);
 /* For one that was never begun. */
