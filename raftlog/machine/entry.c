@@ -17,7 +17,9 @@
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cancel_attempt.h"
+#include "raftlog/machine/lease/attempt.h"
 #include "raftlog/machine/merged.h"
+#include "raftlog/machine/session.h"
 #include "raftlog/machine/preload/prefetch.h"
 #include "raftlog/machine/frozen/skip.h"
 #include "raftlog/machine/cost/steps.h"
@@ -182,6 +184,24 @@ static bool apply_own_command(struct machine *m, const struct command *c,
     }
 }
 
+/* Prepare the work that the requests of a merged command share. */
+static void begin_merged(struct machine *m, const struct op_request *request)
+{
+    const struct queue *q = request->op == OP_RECEIVE
+                                ? queue_find(&m->queues, request->receive.queues[0])
+                                : NULL;
+    const struct arena decoded = m->arena;
+
+    /* The arena is reset after each request, so the decoded command moves out of its way. */
+    m->arena = m->merged_arena;
+    m->merged_arena = decoded;
+    arena_reset(&m->arena);
+    session_defer_writes(m, true);
+    if (q != NULL) {
+        attempt_prefetch(m, q->number, request->receive.merged_attempts);
+    }
+}
+
 /* Decode the first request of the command. False: the store has failed. */
 static bool decode_command(struct machine *m, struct applying *c,
                            struct op_error *error)
@@ -202,15 +222,10 @@ static bool decode_command(struct machine *m, struct applying *c,
         return false;
     }
     c->requests_left = merged_count(&c->request) - 1;
-    merged_first(&c->request);
     if (c->requests_left > 0) {
-        /* The arena is reset after each request, so the decoded command moves out of its way. */
-        const struct arena decoded = m->arena;
-
-        m->arena = m->merged_arena;
-        m->merged_arena = decoded;
-        arena_reset(&m->arena);
+        begin_merged(m, &c->request);
     }
+    merged_first(&c->request);
     return true;
 }
 
@@ -280,6 +295,9 @@ static bool apply_and_report(struct machine *m, struct applying *c, uint64_t *si
                                     .meter = &meter,
                                     .worst = &worst};
     has_begun = apply_command(m, c, &reply, &worst);
+    if (c->requests_left == 0) {
+        session_defer_writes(m, false);
+    }
     if (m->complete_count > 0) {
         cost_add(&worst, &(struct cost){.reads = 1}, m->complete_count);
         final_job_after_command(m);

@@ -50,9 +50,11 @@ static void session_delete(struct machine *m, struct session *session)
 
 bool session_load(struct machine *m, struct slice id, struct session *session)
 {
-    struct slice value;
+    const struct deferred_session *deferred = &m->deferred_session;
+    struct slice value = slice_of(deferred->value, deferred->len);
 
-    if (!store_get(m->store, TREE_SESSION, id, &value)) {
+    if ((value.len == 0 || !slice_equal(id, slice_of(deferred->id, SESSION_ID_BYTES))) &&
+        !store_get(m->store, TREE_SESSION, id, &value)) {
         return false;
     }
     if (value.len != SESSION_BYTES && value.len != SESSION_OWNED_BYTES) {
@@ -75,12 +77,35 @@ bool session_load(struct machine *m, struct slice id, struct session *session)
     return true;
 }
 
+static void write_deferred(struct machine *m)
+{
+    struct deferred_session *deferred = &m->deferred_session;
+
+    if (deferred->len != 0) {
+        store_put(m->store, TREE_SESSION, slice_of(deferred->id, SESSION_ID_BYTES),
+                  slice_of(deferred->value, deferred->len));
+        deferred->len = 0;
+    }
+}
+
+void session_defer_writes(struct machine *m, bool defers)
+{
+    m->deferred_session.is_active = defers;
+    write_deferred(m);
+}
+
 static void session_store(struct machine *m, const struct session *session)
 {
-    uint8_t value[SESSION_OWNED_BYTES] = {0};
+    struct deferred_session *deferred = &m->deferred_session;
+    uint8_t *value = deferred->value;
 
+    _Static_assert(sizeof deferred->value == SESSION_OWNED_BYTES, "it holds any record");
+    CHECK(deferred->len == 0 || memcmp(deferred->id, session->id, SESSION_ID_BYTES) == 0);
+    memcpy(deferred->id, session->id, SESSION_ID_BYTES);
+    deferred->len = session->owner != 0 ? SESSION_OWNED_BYTES : SESSION_BYTES;
     bytes_put_u64(value, session->number);
     bytes_put_u32(value + 8, session->epoch);
+    bytes_put_u32(value + 12, 0);
     bytes_put_i64(value + 16, session->opened_ms);
     bytes_put_i64(value + 24, session->used_ms);
     bytes_put_i64(value + 32, session->filed_ms);
@@ -88,8 +113,9 @@ static void session_store(struct machine *m, const struct session *session)
     bytes_put_u64(value + 48, session->owner);
     bytes_put_u64(value + 56, session->result_bytes);
     bytes_put_u64(value + 64, session->forgotten);
-    store_put(m->store, TREE_SESSION, slice_of(session->id, SESSION_ID_BYTES),
-              slice_of(value, session->owner != 0 ? SESSION_OWNED_BYTES : SESSION_BYTES));
+    if (!deferred->is_active) {
+        write_deferred(m);
+    }
 }
 
 static void session_file(struct machine *m, struct session *session, int64_t due_ms)

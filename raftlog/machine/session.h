@@ -95,6 +95,10 @@ int session_begin(struct machine *m, const struct session_number *n,
  * be gone), a repeat is answered with them. Under an older epoch: no. */
 bool session_knows(struct machine *m, const struct session_number *n);
 
+/* The sends of a merged command have one session, whose record is stored once, when this is turned
+ * off. Until then, only session_load sees its changes. */
+void session_defer_writes(struct machine *m, bool defers);
+
 /* Used, and nothing to be remembered: a resend tries again. */
 void session_touch(struct machine *m, struct session *session);
 /* Room for `len` bytes of `count` results, to be filled before the next call; NULL

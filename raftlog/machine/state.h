@@ -81,6 +81,13 @@ struct machine {
     struct arena
         check_arena; /* stands in while checking: an outcome may be in use meanwhile */
     struct arena merged_arena; /* holds a merged command while its requests are applied */
+    /* Meanwhile, the record of its producer session is written here: see session_defer_writes. */
+    struct deferred_session {
+        bool is_active;
+        uint32_t len; /* 0 = nothing was written */
+        uint8_t id[16];
+        uint8_t value[72];
+    } deferred_session;
 
     uint32_t level; /* of the cluster; decisions depend on it, never on the program */
     /* The index and term of the last entry that is applied, at least in part. */

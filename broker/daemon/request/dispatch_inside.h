@@ -149,7 +149,7 @@ void request_refund(struct request *r);
 /* That command has ended with this status. */
 void request_settle(struct request *r, int status);
 /* The outcome of the machine as the answer to this request. */
-struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome);
+void outcome_reply(struct request *r, const struct op_reply *outcome, struct op_reply *reply);
 
 /* ---- propose.c ---- */
 

@@ -64,8 +64,9 @@ static void release(struct lockout *l)
 
 static void answer(struct lockout *l)
 {
-    const struct op_reply reply = outcome_reply(&l->request, &l->outcome);
+    struct op_reply reply;
 
+    outcome_reply(&l->request, &l->outcome, &reply);
     release(l);
     (void)request_answer(&l->request, &reply);
 }

@@ -81,8 +81,29 @@ static bool read_field(struct pack_reader *r, struct parts *p)
     }
 }
 
-/* False: the request cannot be merged. */
-static bool take_apart(struct slice fields, struct parts *p)
+/* Get past the next field if it is the next common one of `first`. That needs no parsing, because a
+ * field's own bytes say where it ends. */
+static bool read_same_field(struct pack_reader *r, const struct parts *first,
+                            struct parts *p)
+{
+    struct slice field;
+
+    if (first == NULL || p->common_count >= first->common_count) {
+        return false;
+    }
+    field = first->common[p->common_count];
+    if (field.len > (size_t)(r->end - r->at) ||
+        !slice_equal(field, slice_of(r->at, field.len))) {
+        return false;
+    }
+    p->common[p->common_count++] = field;
+    r->at += field.len;
+    return true;
+}
+
+/* False: the request cannot be merged. A common field that it shares with `first`, which may be NULL,
+ * borrows from that one. */
+static bool take_apart(struct slice fields, const struct parts *first, struct parts *p)
 {
     struct pack_reader r;
     uint32_t count = 0;
@@ -94,7 +115,7 @@ static bool take_apart(struct slice fields, struct parts *p)
     pack_reader_init(&r, fields);
     is_read = pack_read_map(&r, &count) == HF_OK;
     while (is_read && count-- > 0) {
-        is_read = read_field(&r, p);
+        is_read = read_same_field(&r, first, p) || read_field(&r, p);
     }
     return is_read && p->own.data != NULL;
 }
@@ -107,7 +128,7 @@ static bool follows(const struct parts *first, const struct parts *p, uint32_t p
         p->sequence == (first->sequence != 0 ? first->sequence + position : 0);
 
     for (uint32_t i = 0; is_alike && i < p->common_count; i++) {
-        is_alike = slice_equal(p->common[i], first->common[i]);
+        is_alike = p->common[i].data == first->common[i].data;
     }
     return is_alike;
 }
@@ -200,11 +221,12 @@ static bool group_join(struct merge_group *g, const struct command *c,
 {
     struct parts parts;
 
-    if (!has_room_for(g, c, r) || !take_apart(c->body, &parts)) {
+    if (!has_room_for(g, c, r)) {
         return false;
     }
-    g->has_parts = g->has_parts || take_apart(g->command.body, &g->parts);
-    if (!g->has_parts || !follows(&g->parts, &parts, g->count) ||
+    g->has_parts = g->has_parts || take_apart(g->command.body, NULL, &g->parts);
+    if (!g->has_parts || !take_apart(c->body, &g->parts, &parts) ||
+        !follows(&g->parts, &parts, g->count) ||
         op_buffer_reserve(&g->own, parts.own.len) == NULL) {
         return false;
     }

@@ -75,7 +75,7 @@ static void request_on_done(void *ctx, int status, const struct op_reply *outcom
         request_refuse(r, status);
         return;
     }
-    reply = outcome_reply(r, outcome);
+    outcome_reply(r, outcome, &reply);
     if (credit > 0) {
         reply.settle.credit = credit;
     }

@@ -16,7 +16,7 @@ static void answer(struct request *r, int status, const struct op_reply *outcome
         request_refuse(r, status);
         return;
     }
-    reply = outcome_reply(r, outcome);
+    outcome_reply(r, outcome, &reply);
     reply.count = (struct op_count_reply){.more = more};
     if (outcome->op == OP_TOPIC_MODIFY) {
         reply.count.count = outcome->modify.count;

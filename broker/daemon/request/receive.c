@@ -125,7 +125,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
         return;
     }
     leader_claimed(d->leader, &r->waiter);
-    reply = outcome_reply(&r->request, outcome);
+    outcome_reply(&r->request, outcome, &reply);
     if (reply.error.status == HF_OK && reply.receive.count == 0) {
         d->metrics->claims_empty++;
         if (r->request.session == NULL || r->continues) {

@@ -255,16 +255,15 @@ void request_refuse(struct request *r, int status)
 
 /* The outcome of the machine as the answer to this request: a copy of the top, the rest
  * is borrowed. */
-struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome)
+void outcome_reply(struct request *r, const struct op_reply *outcome,
+                   struct op_reply *reply)
 {
-    struct op_reply reply = *outcome;
-
-    reply.id = r->id;
-    reply.op = r->op;
-    if (reply.error.status != HF_OK) {
-        reply_refuse(r->dispatch, &reply, reply.error.status);
+    *reply = *outcome;
+    reply->id = r->id;
+    reply->op = r->op;
+    if (reply->error.status != HF_OK) {
+        reply_refuse(r->dispatch, reply, reply->error.status);
     }
-    return reply;
 }
 
 /* A request that waits. Answers MemoryLow and gives NULL when there is no memory. */

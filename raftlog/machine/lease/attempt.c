@@ -191,6 +191,16 @@ static bool find(struct machine *m, uint32_t queue, struct slice attempt, struct
            (bucket > 0 && find_in_bucket(m, &former, value));
 }
 
+void attempt_prefetch(struct machine *m, uint32_t queue, struct slice attempts)
+{
+    const uint32_t bucket = present_bucket(m);
+
+    for (uint32_t at = 0; at + ATTEMPT_ID_BYTES <= attempts.len; at += ATTEMPT_ID_BYTES) {
+        (void)search_begin(m, bucket, queue, attempts.data + at);
+        (void)search_begin(m, bucket - 1, queue, attempts.data + at);
+    }
+}
+
 bool attempt_known(struct machine *m, uint32_t queue, struct slice attempt)
 {
     struct slice value;

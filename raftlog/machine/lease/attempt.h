@@ -42,6 +42,8 @@ uint32_t attempt_find(struct machine *m, uint32_t queue, struct slice attempt,
  * leave their consumer session. `random` is that of the command. */
 uint32_t attempt_salvage(struct machine *m, uint32_t queue, struct slice attempt,
                          struct claim *claims, uint32_t capacity, uint64_t random);
+/* These ids, which stand side by side, will be looked up next. Their cache misses overlap. */
+void attempt_prefetch(struct machine *m, uint32_t queue, struct slice attempts);
 /* Is there a record of this id? Cheap; attempt_find may still find nothing held. */
 bool attempt_known(struct machine *m, uint32_t queue, struct slice attempt);
 void attempt_put(struct machine *m, uint32_t queue, struct slice attempt,
