@@ -343,4 +343,5 @@ if(HAVE_GOLD AND CMAKE_BUILD_TYPE STREQUAL Release)
     add_link_options(-fuse-ld=gold) # only for the hundreds of test programs that follow
 endif()
 add_compile_options(${TEST_DEBUG_INFO})
+add_compile_options(-Wno-unterminated-string-initialization) # Tests write ids of 16 bytes as texts.
 add_subdirectory(tests)
