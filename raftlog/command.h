@@ -58,6 +58,9 @@ struct command {
     /* For whoever proposes, not logged: about how many records applying it touches.
      * Entries are kept short by it. 0 counts as 1. */
     uint32_t records;
+    /* The requests beyond the first that it stands for (machine/merged.h). Limits and counts of
+     * commands include them. */
+    uint32_t further_requests;
     /* Not logged either. Receives that share a bit here are logged in the order of their
      * proposal, even if one must wait for the disk. */
     uint64_t order_bits;

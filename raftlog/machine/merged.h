@@ -15,8 +15,10 @@
 
 #include "proto/op.h"
 
-/* The most requests that a leader merges. It bounds the bodies that it reads in one step. */
+/* The most requests that a leader merges. A receive can read a body of 4 MiB, so there are fewer of
+ * those in one step. */
 #define MERGED_REQUESTS_MAX  32U
+#define MERGED_RECEIVES_MAX  8U
 #define MERGED_ATTEMPT_BYTES 16U
 
 /* The number of requests in a decoded command; 1 if it is not merged. */

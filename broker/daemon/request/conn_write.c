@@ -259,7 +259,8 @@ bool conn_is_full(void *ctx)
 {
     struct conn *c = ctx;
 
-    if (conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2) {
+    if (conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2 &&
+        dispatch_may_send(c->set->dispatch)) {
         /* One turn can produce this much even for a client that reads promptly, so try to send
          * first. */
         conn_send(c);

@@ -186,6 +186,9 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
  * one callback of the event loop. */
 void dispatch_begin_round(struct dispatch *d);
 void dispatch_end_round(struct dispatch *d);
+/* False while a merged command is partly applied. If the rest failed, the whole command would be
+ * skipped, so its responses must stay in their buffers. */
+bool dispatch_may_send(const struct dispatch *d);
 
 /* Begin a turn of the loop: serve those who wait for one (turn.h), among them the reads that
  * waited for the disk or for a majority, and take a step of counting dead letters. True: there

@@ -34,7 +34,7 @@ struct request {
     struct turn_waiter turn; /* of a read that has waited, and is now to be answered */
     enum op_code op;
     struct share_ticket ticket; /* while its command is in the log */
-    uint8_t (*settled)[RECEIPT_BYTES]; /* OP_TX: receipts that it ends; NULL = none */
+    uint8_t (*settled)[RECEIPT_BYTES]; /* receipts to forget when it succeeds; NULL = none */
     uint32_t settled_count;
     /* OP_SETTLE: the credit that it has added to a subscription, and that subscription's id. */
     uint32_t credit;

@@ -2,7 +2,10 @@
  *
  * Requests are compared and joined as the bytes of their field maps, so a field that is added to the
  * protocol needs no code here. The first request of a group is only copied. It is taken apart when a
- * second one for the same queue arrives, and otherwise logged as it came. */
+ * second one for the same queue arrives, and otherwise logged as it came.
+ *
+ * Every node can decode the result, because each map has been decoded, and has only the fields of its
+ * operation: rewrite_on_arrival has removed all others. */
 #include "broker/daemon/request/merge.h"
 
 #include "broker/daemon/request/dispatch_inside.h"
@@ -139,7 +142,8 @@ static bool has_room_for(const struct merge_group *g, const struct command *c,
 {
     const struct command *first = &g->command;
 
-    return g->count < MERGED_REQUESTS_MAX &&
+    return g->count <
+               (c->type == OP_RECEIVE ? MERGED_RECEIVES_MAX : MERGED_REQUESTS_MAX) &&
            first->records + c->records <= GROUP_RECORDS_MAX && c->type == first->type &&
            r->session == g->requests[0]->session &&
            c->order_bits == first->order_bits &&
@@ -232,6 +236,7 @@ static bool group_join(struct merge_group *g, const struct command *c,
     }
     op_buffer_append(&g->own, parts.own.data, parts.own.len);
     g->command.records += c->records;
+    g->command.further_requests++;
     g->requests[g->count++] = r;
     return true;
 }
@@ -252,7 +257,7 @@ static int group_encode(const struct merge_group *g, struct op_buffer *out)
         pack_uint(out, first->sequence);
     }
     if (is_receive) {
-        uint8_t attempts[MERGED_REQUESTS_MAX * MERGED_ATTEMPT_BYTES];
+        uint8_t attempts[MERGED_RECEIVES_MAX * MERGED_ATTEMPT_BYTES];
 
         memcpy(attempts, first->own.data, MERGED_ATTEMPT_BYTES);
         memcpy(attempts + MERGED_ATTEMPT_BYTES, g->own.data, g->own.len);
@@ -281,8 +286,10 @@ static void group_on_outcome(void *ctx, int status, const struct op_reply *outco
     if (status == HF_OK && outcome->has_next) {
         CHECK(g->answered + 1 < g->count);
         g->done(g->requests[g->answered++], status, outcome);
+        g->dispatch->merge.is_amid_command = true;
         return;
     }
+    g->dispatch->merge.is_amid_command = false;
     while (g->answered < g->count) {
         g->done(g->requests[g->answered++], status, outcome);
     }
@@ -325,6 +332,11 @@ static void propose_all(struct dispatch *d)
 {
     group_propose(d, &d->merge.writes);
     group_propose(d, &d->merge.receives);
+}
+
+bool dispatch_may_send(const struct dispatch *d)
+{
+    return !d->merge.is_amid_command;
 }
 
 void dispatch_begin_round(struct dispatch *d)

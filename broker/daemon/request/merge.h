@@ -21,6 +21,8 @@ struct request;
 
 struct merge {
     uint32_t rounds; /* Rounds can be nested, and the outermost one counts. */
+    bool
+        is_amid_command; /* Some requests of a command are answered, and not all are applied. */
     struct merge_group *writes;
     struct merge_group *receives;
     /* The log has rejected these. They end with the round, so that no callback runs while another

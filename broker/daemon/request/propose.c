@@ -162,6 +162,21 @@ static void request_note_settled(struct request *r, const struct op_tx *op)
     }
 }
 
+/* The same for a settle that is held back to be merged, which the log may still reject. */
+static void request_note_single_settle(struct request *r, const struct op_settle *op)
+{
+    const struct slice receipt = op->entries[0].receipt;
+
+    if (op->kind == SETTLE_EXTEND || r->session->held.count == 0 ||
+        receipt.len != RECEIPT_BYTES) {
+        return;
+    }
+    r->settled = malloc(sizeof *r->settled);
+    if (r->settled != NULL) {
+        memcpy(r->settled[r->settled_count++], receipt.data, RECEIPT_BYTES);
+    }
+}
+
 static enum space_use space_use_of_settle(enum settle_kind kind,
                                           const struct op_settle_entry *entries,
                                           uint32_t count)
@@ -315,6 +330,7 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     struct command command;
     struct request *r;
     uint32_t records;
+    bool is_held_back;
     int rc;
 
     if (lacks_space(d, request)) {
@@ -373,9 +389,9 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     if (request->op == OP_TX) {
         request_note_settled(r, &request->tx);
     }
-    rc = may_merge(d, request, records, fields)
-             ? merge_propose(d, &command, request_on_done, r)
-             : merge_propose_alone(d, &command, request_on_done, r);
+    is_held_back = may_merge(d, request, records, fields);
+    rc = is_held_back ? merge_propose(d, &command, request_on_done, r)
+                      : merge_propose_alone(d, &command, request_on_done, r);
     if (rc != HF_OK) {
         request_refuse(r, rc);
         return;
@@ -386,7 +402,11 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         request_charge(r, share_weight(records, fields.len));
     }
     if (request->op == OP_SETTLE) {
-        session_unhold(s, &request->settle);
+        if (is_held_back) {
+            request_note_single_settle(r, &request->settle);
+        } else {
+            session_unhold(s, &request->settle);
+        }
         subscription_credit_behind(r, &request->settle);
     } else if (request->op == OP_SEND) {
         receive_behind_send(d, &request->send);

@@ -105,19 +105,20 @@ static void append(struct delayed *list, struct delayed_command *d)
     const struct command *c = &d->proposal.command;
     struct delayed_connection *own =
         &list->connections[c->connection % DELAYED_CONNECTIONS];
+    const uint32_t requests = 1 + c->further_requests;
 
     d->next = NULL;
     *(list->first != NULL ? &list->last->next : &list->first) = d;
     list->last = d;
-    list->count++;
+    list->count += requests;
     list->bytes += c->body.len;
     list->order_bits |= c->order_bits;
     own->has_receive |= c->type == OP_RECEIVE;
     if (is_write(c)) {
         own->has_write = true;
         list->writes++;
-        list->flows[d->flow].count++;
-        list->flows[d->flow].readers += d->ticket != 0;
+        list->flows[d->flow].count += requests;
+        list->flows[d->flow].readers += d->ticket != 0 ? requests : 0;
     }
 }
 
@@ -139,8 +140,8 @@ static int put_aside(struct delayed *list, const struct proposal *proposal,
     struct delayed_command *d;
     struct command *copy;
 
-    if (list->count == DELAYED_MAX || list->bytes >= LIMIT_PROPOSE_QUEUE_BYTES ||
-        (is_write(c) && list->flows[flow].count == DELAYED_FLOW_MAX)) {
+    if (list->count >= DELAYED_MAX || list->bytes >= LIMIT_PROPOSE_QUEUE_BYTES ||
+        (is_write(c) && list->flows[flow].count >= DELAYED_FLOW_MAX)) {
         return HF_E_RATE_LIMITED;
     }
     d = malloc(sizeof *d + c->actor.len + c->body.len);

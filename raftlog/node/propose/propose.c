@@ -22,6 +22,7 @@ struct propose_batch {
     size_t bytes;      /* counted in waiting_bytes */
     uint32_t records;  /* that its commands touch */
     uint32_t count;    /* commands */
+    uint32_t requests; /* the same, with each request of a merged command */
     uint32_t answered; /* the first so many have had their outcome */
     bool has_fire;
     struct propose_waiter waiters[LIMIT_ENTRY_COMMANDS];
@@ -84,7 +85,7 @@ static void batch_give(struct propose *p, struct propose_batch *b)
     b->bytes = 0;
     b->records = 0;
     b->has_fire = false;
-    b->count = b->answered = 0;
+    b->count = b->requests = b->answered = 0;
     b->next = p->spare;
     p->spare = b;
     p->spare_count++;
@@ -118,6 +119,7 @@ static int batch_add(struct propose_batch *b, const struct command *command,
     b->bytes += b->entry.buffer.len - before;
     b->owner->waiting_bytes += b->entry.buffer.len - before;
     b->records += command_weight(command);
+    b->requests += 1 + command->further_requests;
     b->has_fire = b->has_fire || command->type == COMMAND_FIRE;
     b->waiters[b->count++] = (struct propose_waiter){.done = done, .ctx = ctx};
     return HF_OK;
@@ -248,7 +250,7 @@ static void flush(struct propose *p, bool open_too)
             continue;
         }
         p->entries++;
-        p->commands += b->count;
+        p->commands += b->requests;
     }
 }
 

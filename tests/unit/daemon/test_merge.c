@@ -254,6 +254,54 @@ static void messages_of_a_closed_connection_are_given_back(void **state)
     assert_int_equal(fake.queues[0].ready, 2);
 }
 
+static void a_rejected_ack_leaves_its_lease_to_be_released(void **state)
+{
+    struct client *c = &clients[5]; /* It has asked for release_on_close. */
+
+    (void)state;
+    fake.queues[0].ready = 1;
+    receive_one(c, 0);
+    dispatch_end_round(dispatch);
+    settle();
+    next_id = c->first_message;
+    fake.propose_status = HF_E_RATE_LIMITED;
+    dispatch_begin_round(dispatch);
+    settle_one(c, SETTLE_ACK);
+    dispatch_end_round(dispatch);
+    assert_int_equal(c->status, HF_E_RATE_LIMITED);
+    assert_int_equal(c->session.held.count, 1);
+
+    next_id = 1;
+    fake.propose_status = HF_OK;
+    dispatch_begin_round(dispatch);
+    settle_one(c, SETTLE_ACK);
+    dispatch_end_round(dispatch);
+    settle();
+    assert_int_equal(c->session.held.count, 0);
+}
+
+static bool may_send[3];
+
+static void note_whether_it_may_be_sent(void *ctx, const struct op_reply *reply)
+{
+    (void)ctx;
+    may_send[reply->id - 1] = dispatch_may_send(dispatch);
+}
+
+static void no_response_leaves_while_its_command_is_partly_applied(void **state)
+{
+    (void)state;
+    clients[0].session.reply = note_whether_it_may_be_sent;
+    for (int i = 0; i < 3; i++) {
+        send_one(&clients[0], "a", "x", 0);
+    }
+    dispatch_end_round(dispatch);
+    settle();
+    assert_true(may_send[0]); /* Only responses to earlier commands can wait by then. */
+    assert_false(may_send[1]);
+    assert_true(may_send[2]);
+}
+
 static void nothing_is_merged_for_nodes_of_an_older_release(void **state)
 {
     (void)state;
@@ -278,6 +326,8 @@ int main(void)
         ROUND_TEST(a_failover_reaches_each_request),
         ROUND_TEST(a_full_log_rejects_each_request_when_the_round_ends),
         ROUND_TEST(messages_of_a_closed_connection_are_given_back),
+        ROUND_TEST(a_rejected_ack_leaves_its_lease_to_be_released),
+        ROUND_TEST(no_response_leaves_while_its_command_is_partly_applied),
         ROUND_TEST(nothing_is_merged_for_nodes_of_an_older_release),
     };
 
