@@ -59,11 +59,14 @@ func (c *Client) rulesWith(ctx context.Context, prefix string) (map[rulePlace]bo
 			return nil, err
 		}
 		for _, queue := range page.QueueInfos {
+			request.After = queue.Name
+			if queue.Recurring == 0 {
+				continue
+			}
 			err := c.addRules(ctx, rules, queue.Name, prefix)
 			if err != nil && !hasStatus(err, wire.StatusAccessDenied, wire.StatusQueueNotFound) {
 				return nil, err
 			}
-			request.After = queue.Name
 		}
 		if !page.More {
 			return rules, nil

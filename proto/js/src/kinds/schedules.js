@@ -42,7 +42,7 @@ async function rulesOf(client, prefix) {
   let after;
   do {
     const { queueInfos, more } = await client.ops.queueList({ after });
-    for (const { name: queue } of queueInfos) {
+    for (const { name: queue } of queueInfos.filter(({ recurring }) => recurring)) {
       rules.push(...(await keysIn(client, queue, prefix)).map((key) => ({ queue, key })));
     }
     after = more ? queueInfos[queueInfos.length - 1].name : undefined;

@@ -19,7 +19,7 @@ def _rules(client: Client, prefix: str) -> Iterator[tuple[str, str]]:
     after, more = None, True
     while more:
         page = client.ops.queue_list(after=after)
-        for queue in page.queue_infos:
+        for queue in (info for info in page.queue_infos if info.recurring):
             with suppress(AccessDenied, QueueNotFound):
                 yield from ((queue.name, key) for key in _keys(client, queue.name, prefix))
         after, more = page.queue_infos[-1].name if page.queue_infos else None, page.more

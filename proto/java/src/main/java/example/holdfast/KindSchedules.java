@@ -40,7 +40,9 @@ final class KindSchedules {
         for (boolean more = true; more;) {
             var page = client.ops().queueList(request);
             for (Wire.QueueInfo queue : page.queueInfos()) {
-                addRules(queue.name(), places);
+                if (queue.recurring() > 0) {
+                    addRules(queue.name(), places);
+                }
                 request.after(queue.name());
             }
             more = page.more();
