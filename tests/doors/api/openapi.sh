@@ -40,6 +40,9 @@ if can_use_tool schemathesis; then (
     cd "$work"
     # Values from earlier responses would make a run depend on more than its seed.
     printf '[phases.fuzzing.extra-data-sources]\nresponses = false\n' >schemathesis.toml
+    # These are its usual statuses of a rejection, and the two for a parameter that is too long.
+    printf '[checks.negative_data_rejection]\nexpected-statuses = [%s]\n' \
+        '400, 401, 403, 404, 405, 406, 409, 413, 414, 415, 422, 428, 429, "5xx"' >>schemathesis.toml
     # schemathesis_hooks.py replaces the check that is excluded here.
     PYTHONPATH=$here SCHEMATHESIS_HOOKS=schemathesis_hooks "$tools/schemathesis/bin/schemathesis" run openapi.json \
         --url "$URL" --mode all --phases fuzzing --seed "${SEED:-1}" --max-examples "${EXAMPLES:-20}" \

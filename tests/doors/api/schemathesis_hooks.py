@@ -21,15 +21,18 @@ UNSTATED_RULES = [
     r"^(filter|where|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on|feature)$",
     r"retry\.steps must be",  # A publish names the subscriber as the element.
     # Relations between values, and between query parameters.
+    r"a transaction can change a message only once",
     r"must be later than from|exceed the total|grant it with the scope \*",
     r"delete_unused_after must be at least|retention must be from|unique_label must name",
     # What the cluster or the queue allows at the moment.
     r"^node \d+ |no member can take over|^(dead_letter|on_expire|on_full|target|redrive|epoch|sequence)$",
     r"max_delay|deliver_at must be from 0|ReceiptMalformed|retain_acked|another token has this hash",
     r"^(timeout|push_version)$",
+    r"^(until|expires_at) is in the past",
     r"the queue must be a consumer group of the topic",
 ]
 QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice|it requires bundle"
+QUERY_RULES += r"|an extend by more than 0|a release with a delay"
 BOUND = r"must be \d+ to \d+|is longer than the maximum|must be from|must be an integer from"
 
 # These would remove the seeded objects, or stream without end. They get names with a prefix.

@@ -38,6 +38,7 @@ static const struct {
     {"409", "Conflict",
      "The current state does not allow it, as with a stale receipt."},
     {"413", "TooLarge", "The request or a message is too large."},
+    {"414", "UriTooLong", "The URL is too long. The body of this error is HTML."},
     {"415", "UnsupportedMediaType", "The request is compressed."},
     {"422", "PartlyStored",
      "Only some messages of a batch are stored. Repeat those whose `results` have a "
@@ -64,7 +65,9 @@ static json_t *error_response(size_t i, json_t *schema)
 {
     json_t *json = response(errors[i].description, JSON, schema);
 
-    if (strcmp(errors[i].code, "429") == 0) {
+    if (strcmp(errors[i].code, "414") == 0) {
+        (void)json_object_del(json, "content"); /* libmicrohttpd answers it. */
+    } else if (strcmp(errors[i].code, "429") == 0) {
         (void)json_object_set_new(json, "headers",
                                   json_pack("{s:{s:s, s:{s:s}}}", "Retry-After",
                                             "description", "Seconds to wait.", "schema",

@@ -364,7 +364,8 @@ static bool is_always_there(const struct record *record, const struct field *f,
     if (view == VIEW_DELIVERY && f->number == FIELD_RECEIPT) {
         return true;
     }
-    return (f->flags & FIELD_IN_JSON) != 0 &&
+    /* Content that is not UTF-8 stands in a field with the suffix _base64 instead. */
+    return (f->flags & FIELD_IN_JSON) != 0 && !api_is_content(f) &&
            (view == VIEW_RESULT || error_start(record) == record->count);
 }
 

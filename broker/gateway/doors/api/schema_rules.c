@@ -94,6 +94,7 @@ static const struct {
                    "!kind=cancel include_returned=true, id tag, id tag_base64, tag "
                    "tag_base64"},
     {"op_kick", "id count"},
+    {"op_grant_dependents", "rights !scope"},
     {"op_explain", "id key"},
     {"op_failed_list", "error_id last_error, " ONE_FORM},
     {"op_failed_retry", SELECTING},
