@@ -364,6 +364,16 @@ def test_a_task_that_returns_after_its_lease_or_the_grace_period_is_acked(projec
     assert sorted(programs.notes()) == ["gated", "held"]
 
 
+@pytest.mark.known_fault
+@pytest.mark.parametrize("project", ["django.tasks"], indirect=True)
+def test_a_task_from_an_outbox_waits_its_turn(project, programs, queue):
+    queue.create()
+    project.shell("note.enqueue('enqueued')")
+    queue.send(b'{"task": "shop.tasks.note", "args": ["inserted"]}')  # as the relay sends the row of django.md
+    project.worker("--concurrency=1")
+    assert programs.notes(2) == ["enqueued", "inserted"], "the task from the outbox has overtaken the other"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("project", ["django.tasks"], indirect=True)
 @pytest.mark.parametrize("old", ["sender", "worker"])
