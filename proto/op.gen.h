@@ -607,8 +607,8 @@ struct op_queue_purge {
      * (acked); absent = all; 2..58 (bits 1 << enum message_state, of those in
      * PURGE_STATES; 0 = absent: all of them) */
     uint32_t states;
-    /* only messages that first became ready, are due, or were acked before this
-     * time, in Unix ms; 0..LIMIT_TIME_MAX_MS */
+    /* only messages that became ready, are due, or were acked before this time, in
+     * Unix ms; a retry becomes ready anew; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms before;
     /* from the previous response; messages that arrived after the first step are
      * kept; 0..LIMIT_CURSOR bytes */
@@ -1301,7 +1301,8 @@ struct op_topic_subscribe {
      * this version; absent = any */
     uint64_t version;
     /* accept a new `filter` that looks like a wildcard, a comparison or a list in
-     * another syntax, and read it as one tag */
+     * another syntax, and read it as one tag; or a new `where` that compares with a
+     * bare word, and read that as an attribute */
     bool force;
 };
 

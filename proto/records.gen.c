@@ -488,7 +488,7 @@ static const struct field op_queue_purge_fields[] = {
      .meaning = "the states to purge, as a sum of 2 (ready), 8 (scheduled), 16 (parked) and 32 (acked); absent = all"},
     {.number = FIELD_BEFORE, .kind = KIND_OPTIONAL_MS, .flags = FIELD_TIME,
      .offset = offsetof(struct op_queue_purge, before), .high = LIMIT_TIME_MAX_MS,
-     .meaning = "only messages that first became ready, are due, or were acked before this time, in Unix ms"},
+     .meaning = "only messages that became ready, are due, or were acked before this time, in Unix ms; a retry becomes ready anew"},
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_queue_purge, cursor), .high = LIMIT_CURSOR,
      .meaning = "from the previous response; messages that arrived after the first step are kept"},
@@ -1927,7 +1927,7 @@ static const struct field op_topic_subscribe_fields[] = {
     {.number = FIELD_FORCE, .kind = KIND_BOOL,
      .flags = FIELD_HARMLESS_BELOW | FIELD_FROM_LEVEL(11),
      .offset = offsetof(struct op_topic_subscribe, force), .high = 1,
-     .meaning = "accept a new `filter` that looks like a wildcard, a comparison or a list in another syntax, and read it as one tag"},
+     .meaning = "accept a new `filter` that looks like a wildcard, a comparison or a list in another syntax, and read it as one tag; or a new `where` that compares with a bare word, and read that as an attribute"},
 };
 
 static uint64_t op_topic_subscribe_present(const void *base)

@@ -175,7 +175,7 @@
  *      a change of settings that would delete stored data needs `force` (loss.h)
  *      so does deleting a queue with recurring rules, or a topic with messages in its history
  *      the limits of a policy, the zone of a rule and the filters of a subscription stay if a request omits them
- *      a TOPIC_SUBSCRIBE rejects a `where` that compares with a bare word (rules/filter.h)
+ *      a TOPIC_SUBSCRIBE with a new `where` that compares with a bare word needs `force` (rules/filter.h)
  *      a TOPIC_SUBSCRIBE with a filter in another syntax needs `force` (rules/filter_doubt.h)
  *      a topic without a subscriber or a history rejects publishes, and keeps its due timers
  *      a leader ends a user's access only with a choice about its dependents; that choice is not logged

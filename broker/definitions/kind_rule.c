@@ -385,6 +385,10 @@ static json_t *replacing_fields(const struct change *c)
         json_object_get(fields, "zone") == NULL) {
         json_object_set_new(fields, "zone", json_string("UTC"));
     }
+    /* A file omits this value, which is not the cluster's default below level 11. */
+    if (json_object_get(fields, "catch_up") == NULL) {
+        json_object_set_new(fields, "catch_up", json_string("one"));
+    }
     return fields;
 }
 

@@ -455,7 +455,8 @@ static json_t *replacing_fields(struct definitions *d, const struct change *c)
             json_object_set_new(fields, filters[i], json_string("*"));
         }
     }
-    if (filter_check_bare_words(&d->arena, slice_text(where), &error) != HF_OK) {
+    if (!d->force && strcmp(where, definitions_text(c->before, "where")) != 0 &&
+        filter_check_bare_words(&d->arena, slice_text(where), &error) != HF_OK) {
         object_rejected(d, &c->object, &error);
     }
     return fields;

@@ -650,7 +650,7 @@ static const struct tool_flag queue_purge_flags[] = {
     {"tag", "TAG", false, "only ready, scheduled and parked messages with this tag"},
     {"state", "STATE", true, "only messages in this state: ready, scheduled, parked or "
                          "acked"},
-    {"before", "TIME", false, "only messages that first became ready, are due, or were "
+    {"before", "TIME", false, "only messages that last became ready, are due, or were "
                            "acked before this time"},
     {"history", NULL, false, "delete no messages, but the history of finished jobs; with --before, "
                              "of those that ended before that time"},

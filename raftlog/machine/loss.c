@@ -306,6 +306,16 @@ static struct loss loss_of_statuses(struct count *c)
     return (struct loss){low - q->history.first, RESULTS, LOSS_EXACT};
 }
 
+/* Celery's transport gives an auto-delete queue this period, and lets it go with its messages once it
+ * has had a consumer. Its owner has asked for just that, so it is no side effect. */
+#define AUTO_DELETE_MS 60000
+
+static bool stays_auto_delete(const struct count *c)
+{
+    return c->q->config.value[QUEUE_delete_unused_after] == AUTO_DELETE_MS &&
+           c->config->value[QUEUE_delete_unused_after] == AUTO_DELETE_MS;
+}
+
 /* A queue that is deleted only while it is empty still takes the results of its jobs with it. */
 static void note_disuse(struct count *c, enum queue_attribute a)
 {
@@ -316,6 +326,9 @@ static void note_disuse(struct count *c, enum queue_attribute a)
         c->config->value[QUEUE_delete_unused] == UNUSED_WITH_MESSAGES;
     const bool is_empty = messages + q->acked + q->rules + q->bundles == 0;
 
+    if (takes_all && stays_auto_delete(c)) {
+        return;
+    }
     if (takes_all) {
         note(c, a, (struct loss){messages, MESSAGES, LOSS_UP_TO});
         note(c, a, (struct loss){q->acked, ACKED, LOSS_UP_TO});

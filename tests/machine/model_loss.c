@@ -139,6 +139,10 @@ static enum verdict by_disuse(const struct change *c)
     for (uint32_t i = 0; i < c->m->recur_count; i++) {
         held += c->m->recurs[i].queue == c->queue;
     }
+    if (takes_messages && c->old->unused_after == 60000 &&
+        c->new->unused_after == 60000) {
+        return KEEPS; /* an auto-delete queue */
+    }
     if (takes_messages && (!c->old->unused_with_messages ||
                            is_tighter(c->old->unused_after, c->new->unused_after))) {
         return held > 0 ? LOSES : UNKNOWN;

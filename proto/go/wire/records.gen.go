@@ -658,7 +658,8 @@ type QueuePurgeRequest struct {
 	Queue string
 	// States: the states to purge, as a sum of 2 (ready), 8 (scheduled), 16 (parked) and 32 (acked); absent = all.
 	States uint32
-	// Before: only messages that first became ready, are due, or were acked before this time, in Unix ms.
+	// Before: only messages that became ready, are due, or were acked before this time, in Unix ms; a retry becomes
+	// ready anew.
 	Before time.Time
 	// Cursor: from the previous response; messages that arrived after the first step are kept.
 	Cursor []byte
@@ -3057,7 +3058,7 @@ type TopicSubscribeRequest struct {
 	// any.
 	Version uint64
 	// Force: accept a new filter that looks like a wildcard, a comparison or a list in another syntax, and read it
-	// as one tag.
+	// as one tag; or a new where that compares with a bare word, and read that as an attribute.
 	Force bool
 }
 

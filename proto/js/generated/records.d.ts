@@ -210,7 +210,10 @@ export interface QueuePurgeInput {
   queue: string;
   /** the states to purge, as a sum of 2 (ready), 8 (scheduled), 16 (parked) and 32 (acked); absent = all */
   states?: number | bigint;
-  /** only messages that first became ready, are due, or were acked before this time, in Unix ms */
+  /**
+   * only messages that became ready, are due, or were acked before this time, in Unix ms; a retry becomes ready
+   * anew
+   */
   before?: Date;
   /** from the previous response; messages that arrived after the first step are kept */
   cursor?: Uint8Array;
@@ -822,7 +825,7 @@ export interface TopicSubscribeInput {
   version?: number | bigint;
   /**
    * accept a new `filter` that looks like a wildcard, a comparison or a list in another syntax, and read it as one
-   * tag
+   * tag; or a new `where` that compares with a bare word, and read that as an attribute
    */
   force?: boolean;
 }

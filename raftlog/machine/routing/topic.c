@@ -573,25 +573,32 @@ static struct op_topic_subscribe with_kept_filters(struct machine *m,
     return whole;
 }
 
-/* A subscription with such a filter would drop every message, and no producer would notice. */
+/* A subscription with such a filter would drop every message, and no producer would notice. A filter
+ * that is stored already may be named again. */
 static int check_filter_doubt(struct machine *m, const struct op_topic_subscribe *op,
                               struct op_error *error)
 {
     const struct op_topic_subscribe unnamed = {.topic = op->topic, .queue = op->queue};
-    char filter[LIMIT_FILTER + 1];
-    const char *doubt;
+    char filter[LIMIT_FILTER + 1] = "";
+    struct op_topic_subscribe stored;
+    const char *doubt = NULL;
 
-    if (m->level < LEVEL_FILTERS_KEPT || op->force || op->filter.len == 0) {
+    if (m->level < LEVEL_FILTERS_KEPT || op->force || op->filter.len + op->where.len == 0) {
         return HF_OK;
     }
-    (void)snprintf(filter, sizeof filter, "%.*s", (int)op->filter.len,
-                   (const char *)op->filter.data);
-    doubt = filter_doubt(filter);
-    if (doubt == NULL || slice_equal(op->filter, with_kept_filters(m, &unnamed).filter)) {
-        return HF_OK;
+    stored = with_kept_filters(m, &unnamed);
+    if (op->filter.len > 0 && !slice_equal(op->filter, stored.filter)) {
+        (void)snprintf(filter, sizeof filter, "%.*s", (int)op->filter.len,
+                       (const char *)op->filter.data);
+        doubt = filter_doubt(filter);
     }
-    return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "filter",
-                  "%s; if you do mean that tag, subscribe with force", doubt);
+    if (doubt != NULL) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "filter",
+                      "%s; if you do mean that tag, subscribe with force", doubt);
+    }
+    return slice_equal(op->where, stored.where)
+               ? HF_OK
+               : filter_check_bare_words(&m->arena, op->where, error);
 }
 
 /* `op` has the filters that are kept, and `given` only those that the request names. */
@@ -616,9 +623,6 @@ static int check_subscription(struct machine *m, const struct op_topic_subscribe
     }
     if (rc == HF_OK) {
         rc = check_filter_doubt(m, given, error);
-    }
-    if (rc == HF_OK && m->level >= LEVEL_FILTERS_KEPT && given->where.data != NULL) {
-        rc = filter_check_bare_words(&m->arena, op->where, error);
     }
     if (rc == HF_OK && m->level < 5 && where_lists_numbers(op->where)) {
         rc = refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "where",

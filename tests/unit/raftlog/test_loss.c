@@ -166,6 +166,40 @@ static void a_stored_comparison_with_a_bare_word_stays(void **state)
     assert_int_equal(subscribe(r, "buyer = [seller]")->error.status, HF_OK);
 }
 
+static void a_stored_filter_can_be_named_again_and_a_new_one_forced(void **state)
+{
+    struct rig *r = *state;
+
+    APPLY(r, TOPIC_CREATE, topic_create, .topic = TOPIC);
+    assert_int_equal(subscribe(r, "buyer = seller")->error.status, HF_OK);
+    rig_cross(r, 11);
+    assert_int_equal(subscribe(r, "buyer = seller")->error.status, HF_OK);
+    assert_int_equal(APPLY(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = TOPIC,
+                           .queue = Q, .where = slice_text("sender = recipient"),
+                           .force = true)
+                         ->error.status,
+                     HF_OK);
+}
+
+static void only_an_auto_delete_queue_takes_its_messages_without_force(void **state)
+{
+    struct rig *r = *state;
+    const struct slice with_messages =
+        rig_attribute_text(r, "delete_unused", "with_messages");
+
+    rig_send(r, "q", "x");
+    assert_int_equal(rig_set(r, "q", "delete_unused_after", HOUR_MS), HF_OK);
+    expect_error(
+        APPLY(r, QUEUE_SET, queue_set, .queue = Q, .attributes = with_messages),
+        HF_E_FORCE_REQUIRED, "1 message");
+    assert_int_equal(rig_set(r, "q", "delete_unused_after", MINUTE_MS), HF_OK);
+    assert_int_equal(
+        APPLY(r, QUEUE_SET, queue_set, .queue = Q, .attributes = with_messages)
+            ->error.status,
+        HF_OK);
+    expect_error(set(r, "delete_unused_after", 1000), HF_E_FORCE_REQUIRED, "1 message");
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup_q, rig_teardown_sound)
 
 int main(void)
@@ -173,6 +207,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_shorter_retention_counts_only_the_messages_that_it_takes),
         T(a_large_backlog_is_counted_in_part),
+        T(only_an_auto_delete_queue_takes_its_messages_without_force),
+        rig_test_from(10, a_stored_filter_can_be_named_again_and_a_new_one_forced,
+                      setup_q, rig_teardown_sound),
         T(a_retry_behind_many_timers_is_not_overlooked),
         T(a_policy_that_is_rejected_changes_nothing),
         T(a_budget_without_room_for_the_results_needs_force),

@@ -1956,8 +1956,8 @@ public final class Wire {
 
         Instant before;
         /**
-         * Only messages that first became ready, are due, or were acked before this time, in Unix ms. Null if
-         * absent.
+         * Only messages that became ready, are due, or were acked before this time, in Unix ms; a retry becomes
+         * ready anew. Null if absent.
          */
         public Instant before() { return before; }
         public QueuePurgeRequest before(Instant value) { before = value; return this; }
@@ -4402,7 +4402,7 @@ public final class Wire {
         Boolean force;
         /**
          * Accept a new filter that looks like a wildcard, a comparison or a list in another syntax, and read it as
-         * one tag.
+         * one tag; or a new where that compares with a bare word, and read that as an attribute.
          */
         public boolean force() { return force == null ? false : force; }
         public TopicSubscribeRequest force(boolean value) { force = value; return this; }
