@@ -75,6 +75,7 @@ SETS = {
         Scenario("sends", "Sends, 4 connections with 256 outstanding each", 4, 0, 256),
         Scenario("gathered", "The same sends, gathered by Holdfast's library", 4, 0, 256, gather=True),
         LIVES,
+        replace(LIVES, name="library", title="The same with workers and gathered sends", gather=True, streams=True),
         Scenario("calm", "Messages at 2,000 a second, evenly spaced", 2, 2, 128, rate=2000),
     ],
     "sizes": [sized(SINGLE, size) for size in SIZES],
