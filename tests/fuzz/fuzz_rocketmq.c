@@ -192,7 +192,8 @@ static void fill(struct op_reply *reply)
     case OP_REDRIVE_LIST:
         world.redrive = (struct op_redrive_info){
             .redrive = 1, .state = scene.asked < 12 ? REDRIVE_RUNNING : REDRIVE_DONE};
-        reply->redrive_list = (struct op_redrive_list_reply){&world.redrive, 1};
+        reply->redrive_list =
+            (struct op_redrive_list_reply){.redrives = &world.redrive, .count = 1};
         break;
     case OP_HEARTBEAT:
         reply->heartbeat.more = scene.asked < 3;

@@ -167,7 +167,8 @@ static void fill(struct op_reply *reply, struct op_buffer *map,
     case OP_REDRIVE_START:
     case OP_REDRIVE_CONTROL:
     case OP_REDRIVE_LIST:
-        reply->redrive_list = (struct op_redrive_list_reply){redrive, 1};
+        reply->redrive_list =
+            (struct op_redrive_list_reply){.redrives = redrive, .count = 1};
         break;
     default:
         break;
