@@ -1481,9 +1481,11 @@ static void live(const char *cluster)
     }
     hf_client_set_timeout(client, 500);
     (void)hf_send(client, "q", "x", 1, NULL, &error);
-    begun += hf_send_begin(client, "q", &entry, 1, on_sent, &t, NULL) == HF_OK;
-    begun +=
-        hf_settle_begin(client, "q", HF_ACK, &settle, 1, on_settled, &t, NULL) == HF_OK;
+    for (int i = 0; i < 3; i++) {
+        begun += hf_send_begin(client, "q", &entry, 1, on_sent, &t, NULL) == HF_OK;
+        begun += hf_settle_begin(client, "q", HF_ACK, &settle, 1, on_settled, &t, NULL) ==
+                 HF_OK;
+    }
     while (hf_pending(client) > 0) {
         assert_int_equal(hf_poll(client, NULL, 0, -1), HF_OK);
     }
