@@ -38,7 +38,7 @@ struct merge_group {
     struct op_buffer first;
     bool has_parts;
     struct parts parts;   /* of the first request */
-    struct op_buffer own; /* the own parts of all later requests */
+    struct op_buffer own; /* the entry or attempt id of each later one */
     raftlog_done_fn done;
     uint32_t count;
     uint32_t answered;
