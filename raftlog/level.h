@@ -170,7 +170,7 @@
  *      a firing that a paused or full queue rejects stays due; its send time is the planned one
  *      a RECUR_SET without `catch_up` means one (skip before)
  *      a GRACE can carry a gap, for which nothing is deleted (seen_time.h)
- *      a message whose `ttl` has ended only through a gap is parked (place.h)
+ *      a message whose `ttl` has ended only through a gap is parked instead of deleted (place.h)
  *      the expiry of a token follows the date (date_offset.h)
  *      a change of settings that would delete stored data needs `force` (loss.h)
  *      so does deleting a queue with recurring rules, or a topic with messages in its history

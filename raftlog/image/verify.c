@@ -79,6 +79,7 @@ struct tally {
     uint64_t acked, acked_bytes;
     uint64_t side_bytes;
     uint64_t retrying; /* records of the current floor */
+    struct queue_amount awaiting_deletion;
 };
 
 struct verify {
@@ -320,6 +321,10 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     t->scheduled += state == MESSAGE_SCHEDULED;
     t->parked += state == MESSAGE_PARKED;
     t->bytes += slot.bytes;
+    if (slot_awaits_deletion(&slot)) {
+        t->awaiting_deletion.messages++;
+        t->awaiting_deletion.bytes += slot.bytes;
+    }
     t->side_bytes += charge_of_slot(&slot);
     if (slot_is_in_group(slot.flags, state)) {
         t->grouped.ready += state == MESSAGE_READY;
@@ -1007,6 +1012,10 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
                      (unsigned long long)t->ready, (unsigned long long)t->leased,
                      (unsigned long long)t->scheduled, (unsigned long long)t->parked,
                      (unsigned long long)t->bytes);
+    }
+    if (q->awaiting_deletion.messages != t->awaiting_deletion.messages ||
+        q->awaiting_deletion.bytes != t->awaiting_deletion.bytes) {
+        return wrong(v, "queue %u miscounts the messages that await their deletion", q->number);
     }
     if (q->side_bytes != t->side_bytes) {
         return wrong(v, "queue %u is charged %llu bytes for fields and errors, but has %llu",

@@ -240,9 +240,10 @@ static struct loss loss_by_limit(struct count *c, enum queue_attribute a)
 {
     const uint64_t max_messages = (uint64_t)c->config->value[QUEUE_max_messages];
     const uint64_t max_bytes = (uint64_t)c->config->value[QUEUE_max_bytes];
-    const uint64_t messages = backfill_messages_with_lag(c->m, c->q);
+    const struct queue_amount use = queue_limit_use(c->q);
+    const uint64_t messages = use.messages + backfill_lag(c->m, c->q);
     const bool is_full = (max_messages != 0 && messages >= max_messages) ||
-                         (max_bytes != 0 && c->q->bytes >= max_bytes);
+                         (max_bytes != 0 && use.bytes >= max_bytes);
     const uint64_t unclaimed = a == QUEUE_on_full ? backfill_lag(c->m, c->q) : 0;
 
     return (struct loss){is_full ? messages : unclaimed, MESSAGES, LOSS_UP_TO};

@@ -166,7 +166,8 @@ static inline int64_t slot_first_position_ms(const struct slot *slot)
 }
 
 /* Its ttl has ended, but only through a gap (seen_time.h). So it is parked and never delivered, and
- * the rest of its time runs from its position to `expires_ms`. */
+ * the rest of its time runs from its position to `expires_ms`. It has left its group and its bundle,
+ * and does not count towards the limits of its queue. */
 static inline bool slot_awaits_deletion(const struct slot *slot)
 {
     return slot->ttl_has_ended && slot->expires_ms != 0;

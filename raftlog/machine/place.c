@@ -16,6 +16,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/lease/group_select.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/once.h"
@@ -229,6 +230,10 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
                   parked_key(key, q->number, slot->position_ms, id), value);
         queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(m, q, slot->position_ms));
         ending_announce(m, q, id);
+        if (slot_awaits_deletion(slot)) {
+            q->awaiting_deletion.messages++;
+            q->awaiting_deletion.bytes += slot->bytes;
+        }
         break;
     }
     ++*counter_of(q, place.state);
@@ -269,6 +274,22 @@ static void uncharge(struct machine *m, struct queue *q, enum message_state stat
     }
 }
 
+/* The parked message under the cursor is about to leave its place. */
+static void end_awaiting_deletion(struct machine *m, struct queue *q)
+{
+    struct queue_amount *awaiting = &q->awaiting_deletion;
+    struct slice key;
+    struct slice value;
+    struct slot slot;
+
+    if (awaiting->messages != 0 && store_here(m->store, TREE_PARKED, &key, &value) &&
+        place_slot(m, value, &slot) && slot_awaits_deletion(&slot)) {
+        store_expect(m->store, awaiting->bytes >= slot.bytes);
+        awaiting->messages--;
+        awaiting->bytes -= slot.bytes;
+    }
+}
+
 void place_drop(struct machine *m, struct queue *q, enum message_state state)
 {
     uint64_t *counter = counter_of(q, state);
@@ -305,6 +326,9 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
     if (state == MESSAGE_LEASED && m->on_lease != NULL &&
         store_here(m->store, TREE_DUE, &key, &value)) {
         m->on_lease(m->on_lease_ctx, q->number, bytes_get_u64(key.data + 13));
+    }
+    if (state == MESSAGE_PARKED) {
+        end_awaiting_deletion(m, q);
     }
     uncharge(m, q, state);
     dead_count_leave(m, q, state);
@@ -720,13 +744,29 @@ bool place_keeps_expired(const struct machine *m, const struct queue *q)
            (m->level >= 4 || q->config.value[QUEUE_dead_letter] != 0);
 }
 
+/* Nothing may wait for a message that will never be delivered. */
+static void leave_group_and_bundle(struct machine *m, uint64_t id, struct slot *slot)
+{
+    if ((slot->flags & SLOT_GROUPED) != 0) {
+        group_select_take_out(slot);
+        if (slot->epoch == 0) {
+            counter_renew(m, &slot->epoch); /* See group_select_may_have_left. */
+        }
+    }
+    if (slot->part != PART_NONE) {
+        slot->part = (uint8_t)part_leaves(m, id, slot, ENDING_EXPIRED);
+    }
+}
+
 uint32_t place_expire(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot)
 {
-    const int64_t end_ms = seen_end_ms(m, q, id, slot);
+    /* A queue that keeps its expired messages deletes nothing, so it need not wait. */
+    const int64_t end_ms = place_keeps_expired(m, q) ? m->now_ms : seen_end_ms(m, q, id, slot);
     struct slot kept = *slot;
 
     if (end_ms > m->now_ms) {
+        leave_group_and_bundle(m, id, &kept);
         slot_set_error(&kept, slice_text("expired"));
         park_anew(m, q, id, &kept, end_ms);
         return 1;

@@ -152,8 +152,8 @@ void place_set_aside(struct machine *m, struct queue *q, uint64_t id,
 /* Expired messages are dead-lettered or parked instead of deleted. */
 bool place_keeps_expired(const struct machine *m, const struct queue *q);
 
-/* Remove an expired message whose entry was dropped. If its ttl has ended only through a gap, park it
- * for the rest of that time instead. Returns the records removed. */
+/* Remove an expired message whose entry was dropped. If that would delete it although its ttl has ended
+ * only through a gap, park it for the rest of that time instead. Returns the records removed. */
 uint32_t place_expire(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot);
 

@@ -172,7 +172,8 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
     bytes_put_u64(at + 376, q->bundles);
     bytes_put_u64(at + 384, q->bundle_bytes);
     if (q->finished_job_bytes != 0 || q->ended_bundle_bytes != 0 || q->unused_mark != 0 ||
-        q->indexed_lease_id != 0 || q->backfill.history != 0) {
+        q->indexed_lease_id != 0 || q->backfill.history != 0 ||
+        q->awaiting_deletion.messages != 0) {
         bytes_put_u64(at + 392, q->finished_job_bytes);
         bytes_put_u64(at + 400, q->ended_bundle_bytes);
         bytes_put_i64(at + 408, q->unused_ms);
@@ -180,7 +181,12 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
         bytes_put_i64(at + 424, q->indexed_lease_ms);
         bytes_put_u64(at + 432, q->indexed_lease_id);
         backfill_encode(&q->backfill, at);
-        return q->backfill.history != 0 ? QUEUE_HOT_BYTES_MAX : QUEUE_HOT_USE_BYTES;
+        bytes_put_u64(at + 536, q->awaiting_deletion.messages);
+        bytes_put_u64(at + 544, q->awaiting_deletion.bytes);
+        if (q->awaiting_deletion.messages != 0) {
+            return QUEUE_HOT_BYTES_MAX;
+        }
+        return q->backfill.history != 0 ? QUEUE_HOT_BACKFILL_BYTES : QUEUE_HOT_USE_BYTES;
     }
     if (q->history.next != 0 || q->history.notes != 0 || q->side_bytes != 0 ||
         q->record_bytes != 0 || q->unswept_bytes != 0 || q->bundle_bytes != 0) {
@@ -213,8 +219,12 @@ static void tail_decode(struct queue *q, struct slice hot)
         q->indexed_lease_ms = bytes_get_i64(hot.data + 424);
         q->indexed_lease_id = bytes_get_u64(hot.data + 432);
     }
-    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+    if (hot.len >= QUEUE_HOT_BACKFILL_BYTES) {
         backfill_decode(&q->backfill, hot.data);
+    }
+    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+        q->awaiting_deletion.messages = bytes_get_u64(hot.data + 536);
+        q->awaiting_deletion.bytes = bytes_get_u64(hot.data + 544);
     }
 }
 
@@ -850,16 +860,18 @@ static uint64_t above_limit(uint64_t use, int64_t limit)
     return limit != 0 && use > (uint64_t)limit ? use - (uint64_t)limit : 0;
 }
 
-struct queue_excess queue_excess(const struct queue *q, uint64_t messages, uint64_t bytes)
+struct queue_amount queue_excess(const struct queue *q, uint64_t messages, uint64_t bytes)
 {
-    return (struct queue_excess){
-        above_limit(queue_messages(q) + messages, q->config.value[QUEUE_max_messages]),
-        above_limit(q->bytes + bytes, q->config.value[QUEUE_max_bytes])};
+    const struct queue_amount use = queue_limit_use(q);
+
+    return (struct queue_amount){
+        above_limit(use.messages + messages, q->config.value[QUEUE_max_messages]),
+        above_limit(use.bytes + bytes, q->config.value[QUEUE_max_bytes])};
 }
 
 bool queue_has_room(const struct queue *q, uint64_t messages, uint64_t bytes)
 {
-    const struct queue_excess excess = queue_excess(q, messages, bytes);
+    const struct queue_amount excess = queue_excess(q, messages, bytes);
 
     return excess.messages == 0 && excess.bytes == 0;
 }

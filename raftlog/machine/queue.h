@@ -6,8 +6,8 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5), or 392 (level 7) or 440 or 536 (level 8) while a later member
- * is not 0:
+ * messages wait for a retry (level 5), or 392 (level 7), 440 or 536 (level 8) or 552 (level 11) while a
+ * later member is not 0:
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -32,6 +32,7 @@
  *   408  i64 how long it has been unused   416  u64 its mark in that time (unused.h)
  *   424  i64 deadline   432  u64 id: the cursor of place_index_leases
  *   440  the members of struct queue_backfill, in their order
+ *   536  u64 parked messages that only await their deletion   544  u64 their bytes (message.h)
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -88,13 +89,15 @@ enum lane {
 #define QUEUE_HOT_RETRY_BYTES 320u
 #define QUEUE_HOT_CHARGE_BYTES 392u
 #define QUEUE_HOT_USE_BYTES  440u
-#define QUEUE_HOT_BYTES_MAX  536u
+#define QUEUE_HOT_BACKFILL_BYTES 536U
+#define QUEUE_HOT_BYTES_MAX  552u
 
 static inline bool queue_is_hot_length(size_t len)
 {
     return len == QUEUE_HOT_BYTES || len == QUEUE_HOT_RATE_BYTES ||
            len == QUEUE_HOT_RETRY_BYTES || len == QUEUE_HOT_CHARGE_BYTES ||
-           len == QUEUE_HOT_USE_BYTES || len == QUEUE_HOT_BYTES_MAX;
+           len == QUEUE_HOT_USE_BYTES || len == QUEUE_HOT_BACKFILL_BYTES ||
+           len == QUEUE_HOT_BYTES_MAX;
 }
 
 /* lease/rate.h and lease/group_rate.h */
@@ -134,6 +137,12 @@ struct queue_backfill {
     uint64_t whole_from_id;
     int64_t due_from_ms;
     int64_t longest_delay_ms; /* Only in a history: the longest that any of its messages has had. */
+};
+
+/* A number of messages, and the bytes of their bodies and attributes. */
+struct queue_amount {
+    uint64_t messages;
+    uint64_t bytes;
 };
 
 /* The first of the READY messages without a group, while they all have one priority: oldest.h. */
@@ -219,6 +228,7 @@ struct queue {
     uint64_t finished_job_bytes, ended_bundle_bytes; /* admission/expendable.h */
     int64_t unused_ms; /* It counts only while the queue has this mark: unused.h. */
     uint64_t unused_mark;
+    struct queue_amount awaiting_deletion; /* See slot_awaits_deletion. */
 
     /* Memory only. */
     uint64_t definition_bytes; /* The charge for its rules and subscriptions. */
@@ -273,6 +283,13 @@ static inline uint64_t queue_messages(const struct queue *q)
     return q->ready + q->leased + q->scheduled + q->parked;
 }
 
+/* What counts towards max_messages and max_bytes. */
+static inline struct queue_amount queue_limit_use(const struct queue *q)
+{
+    return (struct queue_amount){queue_messages(q) - q->awaiting_deletion.messages,
+                                 q->bytes - q->awaiting_deletion.bytes};
+}
+
 /* READY messages that a receive could get at least. */
 static inline uint64_t queue_available(const struct queue *q)
 {
@@ -287,11 +304,7 @@ uint64_t queue_size_limit(const struct queue *q);
 
 /* By how much a queue would be above max_messages and max_bytes with this many more of each. Whether
  * a message may enter is decided in admission/admit.h. */
-struct queue_excess {
-    uint64_t messages;
-    uint64_t bytes;
-};
-struct queue_excess queue_excess(const struct queue *q, uint64_t messages, uint64_t bytes);
+struct queue_amount queue_excess(const struct queue *q, uint64_t messages, uint64_t bytes);
 /* Whether both are 0. */
 bool queue_has_room(const struct queue *q, uint64_t messages, uint64_t bytes);
 

@@ -269,6 +269,19 @@ uint64_t model_count_bytes(const struct model *m, int queue)
     return n;
 }
 
+struct model_use model_limit_use(const struct model *m, int queue)
+{
+    struct model_use use = {0};
+
+    for (const struct model_message *msg = m->messages; msg < m->messages + m->count; msg++) {
+        if (msg->queue == queue && !model_awaits_deletion(msg)) {
+            use.messages++;
+            use.bytes += msg->bytes;
+        }
+    }
+    return use;
+}
+
 bool model_is_too_large(const struct model *m, int queue, uint64_t bytes)
 {
     const struct model_config *c = &m->queues[queue].config;
@@ -305,9 +318,9 @@ bool model_is_full(const struct model *m, int queue, uint64_t bytes)
     const struct model_config *c = &m->queues[queue].config;
 
     return (c->max_messages != 0 &&
-            model_count_all(m, queue) >= (uint64_t)c->max_messages) ||
+            model_limit_use(m, queue).messages >= (uint64_t)c->max_messages) ||
            (c->max_bytes != 0 &&
-            model_count_bytes(m, queue) + bytes > (uint64_t)c->max_bytes);
+            model_limit_use(m, queue).bytes + bytes > (uint64_t)c->max_bytes);
 }
 
 static bool send_or_publish(struct model *m, const struct op_request *request,

@@ -35,7 +35,7 @@ static uint32_t victims(const struct model *m, int queue, uint64_t bytes,
     for (uint32_t n = 1; (msg = oldest(m, queue, msg)) != NULL; n++) {
         *freed += msg->bytes;
         if (most == 0 || *freed >= bytes ||
-            model_count_bytes(m, queue) - *freed + bytes <= most) {
+            model_limit_use(m, queue).bytes - *freed + bytes <= most) {
             return n;
         }
     }
@@ -54,7 +54,7 @@ bool model_can_displace(const struct model *m, int queue, uint64_t bytes)
     }
     return to >= 0 && !model_is_full(m, to, freed) &&
            (m->queues[to].config.max_messages == 0 ||
-            model_count_all(m, to) + count <=
+            model_limit_use(m, to).messages + count <=
                 (uint64_t)m->queues[to].config.max_messages);
 }
 

@@ -54,8 +54,11 @@ void model_expire(struct model *m, struct model_message *msg)
     const int64_t unseen_ms = rest_ms(m, msg);
 
     model_leave(m, msg);
-    if (unseen_ms > 0) {
+    if (unseen_ms > 0 && c->on_expire == 0) {
         park_again(m, msg);
+        model_bundle_leave(m, msg, GONE_EXPIRED);
+        msg->epoch += msg->group != 0 && msg->epoch == 0;
+        msg->group = 0;
         msg->due_ms = 0;
         msg->expires_ms = m->now_ms + unseen_ms;
         msg->ttl_has_ended = true;

@@ -95,6 +95,12 @@ bool model_over(struct model *m, struct model_message *msg, bool given_up,
 uint64_t model_count_state(const struct model *m, int queue, enum message_state state);
 uint64_t model_count_all(const struct model *m, int queue);
 uint64_t model_count_bytes(const struct model *m, int queue);
+/* What counts towards max_messages and max_bytes. */
+struct model_use {
+    uint64_t messages;
+    uint64_t bytes;
+};
+struct model_use model_limit_use(const struct model *m, int queue);
 enum { REFUSES, DEAD_LETTERS, DELETES }; /* The values of `on_full`. */
 bool model_is_full(const struct model *m, int queue, uint64_t bytes);
 /* Of a full queue: can the oldest messages make room for so many bytes? Make it. */

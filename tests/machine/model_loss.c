@@ -62,12 +62,12 @@ static enum verdict by_expiry(const struct change *c)
 static enum verdict by_limits(const struct change *c)
 {
     const uint64_t lag = c->m->queues[c->queue].backfill.lag;
-    const uint64_t messages = model_count_all(c->m, c->queue) + lag;
+    const uint64_t messages = model_limit_use(c->m, c->queue).messages + lag;
     const bool begins = c->old->on_full != 2;
     const bool is_full =
         (c->new->max_messages != 0 && messages >= (uint64_t)c->new->max_messages) ||
         (c->new->max_bytes != 0 &&
-         model_count_bytes(c->m, c->queue) >= (uint64_t)c->new->max_bytes);
+         model_limit_use(c->m, c->queue).bytes >= (uint64_t)c->new->max_bytes);
 
     return c->new->on_full == 2 &&
                    (begins || is_tighter(c->old->max_bytes, c->new->max_bytes) ||

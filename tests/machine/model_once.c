@@ -221,7 +221,7 @@ static bool replace_it(struct model *m, int queue, const struct op_send_entry *e
         return model_same_status(m, got->error.status, HF_E_PAUSED);
     }
     if (c->max_bytes != 0 && bytes > msg->bytes && !model_may_overfill(m, queue) &&
-        model_count_bytes(m, queue) - msg->bytes + bytes > (uint64_t)c->max_bytes) {
+        model_limit_use(m, queue).bytes - msg->bytes + bytes > (uint64_t)c->max_bytes) {
         return model_same_status(m, got->error.status, HF_E_QUEUE_FULL);
     }
     replace(m, e, pushed(c, o, msg, due_ms), msg);

@@ -339,7 +339,7 @@ void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes)
 static struct debt pay(struct machine *m, struct queue *q, struct debt debt,
                        uint32_t most, uint32_t *seen)
 {
-    const struct queue_excess excess = queue_excess(q, 0, 0);
+    const struct queue_amount excess = queue_excess(q, 0, 0);
     struct choice c;
 
     debt.bytes = MIN(debt.bytes, excess.bytes);

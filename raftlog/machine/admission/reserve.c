@@ -213,7 +213,7 @@ static bool has_overfill(const struct machine *m, const struct queue *q)
 
 bool reserve_overfills(const struct machine *m, const struct queue *q, uint64_t bytes)
 {
-    const struct queue_excess excess = queue_excess(q, 1, bytes);
+    const struct queue_amount excess = queue_excess(q, 1, bytes);
     const int64_t *limits = q->config.value;
 
     if (!has_overfill(m, q) || queue_is_holding(q) ||

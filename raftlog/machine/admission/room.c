@@ -10,18 +10,18 @@
 
 static void report_limit(const struct queue *q, struct room_report *out)
 {
-    const uint64_t count = queue_messages(q);
-    const struct queue_excess excess =
-        queue_excess(q, 1, count > 0 ? q->bytes / count : 0);
+    const struct queue_amount use = queue_limit_use(q);
+    const struct queue_amount excess =
+        queue_excess(q, 1, use.messages > 0 ? use.bytes / use.messages : 0);
 
     if (excess.messages > 0) {
         out->limit_name = "max_messages";
         out->limit = (uint64_t)q->config.value[QUEUE_max_messages];
-        out->limit_use = count;
+        out->limit_use = use.messages;
     } else if (excess.bytes > 0) {
         out->limit_name = "max_bytes";
         out->limit = (uint64_t)q->config.value[QUEUE_max_bytes];
-        out->limit_use = q->bytes;
+        out->limit_use = use.bytes;
     }
 }
 

@@ -11,7 +11,8 @@
  *   a dead letter     dead      dead       dead           pending   removed    removed
  *
  * A consumer of the dead-letter queue does not do the part's work, so its ack is no success. A part
- * whose content is replaced is removed. A message that is replayed after its ack is no part.
+ * whose content is replaced is removed, and so is one that is parked only to await its deletion. A
+ * message that is replayed after its ack is no part.
  *
  * A bundle may be the reason why its queue is frozen, and its parts in other queues must go on. So they
  * only leave a *late count* then, and new parts are rejected. The thaw applies the first late counts.

@@ -59,7 +59,7 @@ static struct slice customer_of(struct machine *m, uint64_t id, const struct slo
         return (slot->flags & SLOT_TENANT) != 0 ? tenant_convert_name(name, room)
                                                 : name;
     }
-    /* Only a delivery can have taken it out of its group: see partition.h. */
+    /* A delivery (partition.h) or an expiry (place.h) may have taken it out of its group. */
     if (m->level >= LEVEL_ONE_CUSTOMER && group_select_may_have_left(slot)) {
         store_expect(m->store, message_field(m->store, id, FIELD_GROUP, room,
                                              LIMIT_GROUP, &name) == HF_OK);

@@ -118,6 +118,31 @@ static uint64_t sent_finals(struct rig *r)
     return rig_stats(r, "last")->sent;
 }
 
+static void a_part_that_a_gap_parks_counts_as_removed(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry entry = part_of("b");
+    const struct op_request send = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
+
+    entry.ttl = (struct optional_ms){true, 1000};
+    open_bundle(r, "b");
+    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+    assert_int_equal(close_bundle(r, "b", slice_text("final")), HF_OK);
+    rig_gap(r, 60000);
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "parts")->parked, 1);
+    assert_int_equal(info(r)->removed, 1);
+    assert_int_equal(sent_finals(r), 1);
+    rig_verify(r);
+
+    r->now_ms += 1000;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "parts")->parked, 0);
+    assert_int_equal(info(r)->removed, 1);
+}
+
 static void the_last_ack_sends_the_final_job(void **state)
 {
     struct rig *r = *state;
@@ -526,6 +551,7 @@ int main(void)
 #define TEST(name)           cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
 #define FROM_LEVEL(level, f) rig_test_from(level, f, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
+        TEST(a_part_that_a_gap_parks_counts_as_removed),
         TEST(the_last_ack_sends_the_final_job),
         TEST(one_that_has_ended_hides_no_later_job_with_its_key),
         TEST(a_part_adds_another_with_its_ack),

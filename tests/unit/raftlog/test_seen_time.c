@@ -1,12 +1,6 @@
 /* test_seen_time.c: the table of gaps, and what a gap does to stored data. The model has all rules. */
 #include "raftlog/machine/seen_time.h"
-#include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/unit/raftlog/queue_rig.h"
 
 #define HOUR_MS 3600000LL
 #define DAY_MS  (24 * HOUR_MS)
@@ -140,6 +134,72 @@ static int64_t token_date_ms(struct rig *r, const char *name)
     return token.expires_ms - date_offset_ms(r->machine);
 }
 
+static struct op_send_entry with_ttl(const char *group)
+{
+    return (struct op_send_entry){.body = slice_text("1234"),
+                                  .group = optional_text(group),
+                                  .ttl = {true, HOUR_MS}};
+}
+
+static void outage(struct rig *r)
+{
+    rig_gap(r, DAY_MS);
+    pass(r, 0);
+    rig_checkpoint(r);
+    rig_reopen(r);
+}
+
+static void a_message_that_a_gap_parks_fills_no_queue(void **state)
+{
+    static const struct {
+        const char *name;
+        long long value;
+    } limits[] = {{"max_messages", 1}, {"max_bytes", 4}};
+    struct rig *r = *state;
+
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        const char *queue = limits[i].name;
+
+        assert_int_equal(rig_create_with(r, queue, queue, limits[i].value, NULL), HF_OK);
+        (void)send_one(r, queue, with_ttl(NULL));
+        outage(r);
+        assert_int_equal(rig_stats(r, queue)->parked, 1);
+        (void)rig_send(r, queue, "next");
+        assert_int_equal(offer(r, queue, with_ttl(NULL))->error.status, HF_E_QUEUE_FULL);
+        rig_verify(r);
+
+        pass(r, HOUR_MS);
+        assert_int_equal(rig_stats(r, queue)->parked, 0);
+        assert_int_equal(offer(r, queue, with_ttl(NULL))->error.status, HF_E_QUEUE_FULL);
+    }
+}
+
+static void a_message_that_a_gap_parks_blocks_no_group(void **state)
+{
+    struct rig *r = *state;
+    const struct op_send_entry next = {.body = slice_text("next"), .group = slice_text("g")};
+
+    assert_int_equal(rig_set_text(r, "q", "on_group_dead", "block"), HF_OK);
+    (void)send_one(r, "q", with_ttl("g"));
+    const uint64_t id = send_one(r, "q", next);
+
+    outage(r);
+    assert_int_equal(rig_stats(r, "q")->parked, 1);
+    assert_int_equal(only_message(rig_receive(r, "q", 10))->id.low, id);
+}
+
+static void a_gap_does_not_delay_the_move_to_a_dead_letter_queue(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "p"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "on_expire", "dead_letter"), HF_OK);
+    const uint64_t id = send_one(r, "q", with_ttl(NULL));
+
+    outage(r);
+    assert_int_equal(only_message(rig_receive(r, "p", 10))->id.low, id);
+}
+
 static void create_token(struct rig *r, const char *name, int64_t date_ms)
 {
     const uint8_t hash[32] = {(uint8_t)name[0]};
@@ -185,6 +245,13 @@ int main(void)
                       rig_teardown_sound),
         cmocka_unit_test_setup_teardown(a_ttl_that_a_gap_ends_parks_its_message,
                                         rig_setup, rig_teardown_sound),
+        cmocka_unit_test_setup_teardown(a_message_that_a_gap_parks_fills_no_queue,
+                                        rig_setup, rig_teardown_sound),
+        cmocka_unit_test_setup_teardown(a_message_that_a_gap_parks_blocks_no_group,
+                                        setup_q, rig_teardown_sound),
+        cmocka_unit_test_setup_teardown(
+            a_gap_does_not_delay_the_move_to_a_dead_letter_queue, setup_q_and_p,
+            rig_teardown_sound),
         rig_test_from(10, a_token_follows_the_date_from_level_11_on, rig_setup,
                       rig_teardown_sound),
     };
