@@ -312,16 +312,25 @@ static void group_propose(struct dispatch *d, struct merge_group **place)
         rc = group_encode(g, &d->merge.fields);
         command.body = slice_of(d->merge.fields.data, d->merge.fields.len);
     }
+    /* A single request needs its group no longer, so the next one can use that memory. */
+    const bool is_single = g->count == 1;
+    void *ctx = is_single ? (void *)g->requests[0] : g;
+
     if (rc == HF_OK) {
-        rc = raftlog_propose(d->log, &command, group_on_outcome, g);
+        rc = raftlog_propose(d->log, &command, is_single ? g->done : group_on_outcome, ctx);
     }
     if (rc != HF_OK) {
         g->rejection = rc;
         STAILQ_INSERT_TAIL(&d->merge.rejected, g, link);
-    } else if (command.type != OP_RECEIVE && raftlog_has_delayed(d->log, g)) {
+        return;
+    }
+    if (command.type != OP_RECEIVE && raftlog_has_delayed(d->log, ctx)) {
         for (uint32_t i = 0; i < g->count; i++) {
             request_refund(g->requests[i]);
         }
+    }
+    if (is_single) {
+        group_retire(g);
     }
 }
 
