@@ -29,6 +29,7 @@ from .. import records
 from .._caller_pool import on_test_thread
 from .._calls import create_if_missing
 from .._core.call import Request
+from .._core.job import Cancellation
 from .._error import HoldfastError
 from .._message import Message
 from .._outgoing import Outgoing
@@ -96,6 +97,11 @@ def _body(result: Any) -> dict[str, Any]:
 def _task_error(error: BaseException) -> Any:
     path = f"{type(error).__module__}.{type(error).__qualname__}"
     return tasks.TaskError(exception_class_path=path, traceback="".join(traceback.format_exception(error)))
+
+
+def _was_cancelled(message: Message) -> bool:
+    """Reading `cancel_cause` would count as the task having noticed a stop, and its job would be released."""
+    return message._job is not None and message._job.cancellation is Cancellation.CANCELLED
 
 
 def _update(result: Any, **values: object) -> None:
@@ -375,7 +381,7 @@ class Backend(BaseTaskBackend):
                 raise
             log.exception("the task %s (%s) failed", result.task.module_path, result.id)
             raise Reject(_describe(error)) from None
-        if message.cancel_cause == "cancelled":  # Its ack will be rejected, so it must not look successful.
+        if _was_cancelled(message):  # Its ack will be rejected, so it must not look successful.
             result.errors.append(_task_error(RuntimeError("the task was cancelled while it ran")))
             self._finish(result, status=Status.FAILED)
         elif problem := self._finish(result, status=Status.SUCCESSFUL, _return_value=value):
