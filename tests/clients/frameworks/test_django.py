@@ -375,11 +375,12 @@ def test_a_task_from_an_outbox_waits_its_turn(project, programs, queue):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", ["django.tasks"], indirect=True)
+@BACKPORT_IS_SLOW
 @pytest.mark.parametrize("old", ["sender", "worker"])
 def test_release_040_sends_or_runs_a_task(project, programs, queue, released_client, old):
+    path = programs.variables.get("PYTHONPATH", os.environ["PYTHONPATH"])  # It may begin with Django 5.2.
     for role, action in ("sender", lambda: project.shell(project.enqueue)), ("worker", project.worker):
-        programs.variables["PYTHONPATH"] = released_client if role == old else os.environ["PYTHONPATH"]
+        programs.variables["PYTHONPATH"] = f"{released_client}:{path}" if role == old else path
         project.configure("del TASKS['default']['OPTIONS']['on_commit']" if role == old else "")
         program = action()
     programs.await_log(program, "confirmed order 17")
