@@ -293,3 +293,19 @@ def test_rpc_results_reach_each_new_thread(app, programs):
     for number in range(20):
         with ThreadPoolExecutor(1) as pool:
             assert pool.submit(lambda n: app.send_task("add", [n]).get(PATIENCE), number).result() == number
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("released_client", ["0.9.0"], indirect=True)
+def test_a_worker_of_release_090_starts_although_a_broadcast_is_waiting(app, programs, client, prefix, released_client):
+    """It changes its auto-delete queue without `force`, so that the queue takes its messages with it."""
+    settings = "from kombu.common import Broadcast\napp.conf.task_queues = [Broadcast('all', queue='own')]"
+    (programs.folder / "settings").write_text(settings)
+    programs.variables["PYTHONPATH"] = released_client
+    send = "[own] = app.conf.task_queues\nown(app.connection()).declare()\nnote.apply_async(['waiting'], queue=own)"
+    programs.run("-c", f"from celery_app import *\n{send}")
+    queue = client.queue(f"{prefix}/own")
+    await_stats(queue, ready=1)
+    start_workers(programs, "prefork")
+    assert programs.notes(1) == ["waiting"]
+    assert client.ops.queue_show(queue=queue.name).queue_infos[0].attributes["delete_unused"] == "with_messages"
