@@ -33,6 +33,7 @@ LOADS = [  # in each table, the other rows are compared with the first
     Load("node-kinds", "node-kinds", "holdfast", 1, "Node.js", 64, 100, 45_000, kinds=True),
     Load("dramatiq", "dramatiq", "redis", 0.3, "Python", 8, 8, 10_000),
     Load("python", "python", "holdfast", 0.3, "Python", 8, 8, 35_000),
+    Load("python-default", "python-default", "holdfast", 0.3, "Python", 8, 8, 20_000),
     Load("python-kinds", "python-kinds", "holdfast", 0.3, "Python", 8, 8, 35_000, kinds=True),
     Load("asyncio", "asyncio", "holdfast", 0.3, "Python", 8, 8, 25_000),
 ]
@@ -53,7 +54,7 @@ def comparison_tasks(load: Load) -> dict[str, Task]:
 
 def tasks_of(load: Load, measurement: str, senders: list[int]) -> list[Task]:
     if measurement == "lives":
-        return [LIVES] if load.server == "holdfast" and not load.kinds else []
+        return [LIVES] if load.server == "holdfast" and not load.kinds and load.program != "python-default" else []
     if measurement == "senders":
         return [Task(mode, number) for number in senders for mode in KINDS_OF_SEND] if load.program == "go" else []
     return [comparison_tasks(load)[measurement]] if load.language else []

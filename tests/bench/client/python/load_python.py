@@ -46,9 +46,10 @@ def work() -> None:
     queue.work(lambda message: handle(message.json()), concurrency=CONCURRENCY, ahead=PREFETCH - CONCURRENCY)
 
 
-if MODE == "lives":
-    for _ in range(SENDERS):
-        threading.Thread(target=keep_sending_batches, daemon=True).start()
-    queue.work(count, concurrency=8, ahead=HELD - 8)
-else:
-    run(send, send_many, work)
+if __name__ == "__main__":
+    if MODE == "lives":
+        for _ in range(SENDERS):
+            threading.Thread(target=keep_sending_batches, daemon=True).start()
+        queue.work(count, concurrency=8, ahead=HELD - 8)
+    else:
+        run(send, send_many, work)
