@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Iterable, Mapping
-from contextlib import nullcontext, suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Literal, Unpack
@@ -41,16 +41,27 @@ def produce(
     self: Named, op: int, destination: Fields, entries: list[Fields], waits_for_room: bool = True
 ) -> Plan[list[Fields]]:
     """Return a field map for each entry, or raise the first error."""
-    hooks = self._runner.settings.hooks
-    with hooked(hooks, self.name, entries) if hooks else nullcontext(entries) as ready:
-        request = Request(op, destination, list(map(pack, ready)), waits_for_room=waits_for_room)
-        if waits_for_room and (allowance := current_allowance.get()):
-            results = yield from allowance.send(request)
-        else:
-            results = (yield request).fields[Field.RESULTS]
-        for result in results:
-            if isinstance(result, HoldfastError):
-                raise batch_error(_decoded(results)) if op == Op.SEND else result
+    if hooks := self._runner.settings.hooks:
+        return _produce_hooked(hooked(hooks, self.name, entries), op, destination, waits_for_room)
+    return _produce(op, destination, entries, waits_for_room)
+
+
+def _produce_hooked(
+    hook: AbstractContextManager[list[Fields]], op: int, destination: Fields, waits_for_room: bool
+) -> Plan[list[Fields]]:
+    with hook as entries:
+        return (yield from _produce(op, destination, entries, waits_for_room))
+
+
+def _produce(op: int, destination: Fields, entries: list[Fields], waits_for_room: bool) -> Plan[list[Fields]]:
+    request = Request(op, destination, list(map(pack, entries)), waits_for_room=waits_for_room)
+    if waits_for_room and (allowance := current_allowance.get()):
+        results = yield from allowance.send(request)
+    else:
+        results = (yield request).fields[Field.RESULTS]
+    for result in results:
+        if isinstance(result, HoldfastError):
+            raise batch_error(_decoded(results)) if op == Op.SEND else result
     return list(results)
 
 

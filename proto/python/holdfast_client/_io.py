@@ -167,6 +167,7 @@ class LoopHost:
         self.loop, self.settings = loop, settings
         self.connections: set[Connection] = set()
         self.mailbox = Mailbox(loop)
+        self.now, self.soon = loop.time, self.mailbox.soon  # Each request calls these several times.
         self._pid = os.getpid()
         _hosts.add(self)
 
@@ -176,12 +177,6 @@ class LoopHost:
         if self._pid != os.getpid():  # A server that forks in C, such as uWSGI, runs none of Python's hooks.
             _inherited.add(self)
         return self in _inherited
-
-    def now(self) -> float:
-        return self.loop.time()
-
-    def soon(self, function: Callable[[], None]) -> None:
-        self.mailbox.soon(function)
 
     def after(self, seconds: float, function: Callable[[], None]) -> asyncio.TimerHandle:
         return self.loop.call_later(seconds, function)

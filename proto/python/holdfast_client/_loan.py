@@ -18,6 +18,7 @@ import time
 from _queue import SimpleQueue
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from functools import partial
 from typing import cast
 
 from ._core.dispatcher import TICK
@@ -35,7 +36,8 @@ def _poller(descriptors: Iterable[int]) -> Callable[[float], object]:
     poll = original("select", "poll")()
     for descriptor in descriptors:
         poll.register(descriptor, select.POLLIN)
-    return cast(Callable[[float], object], poll.poll)
+    wait: Callable[[float], object] = poll.poll
+    return wait
 
 
 @dataclass(slots=True)
@@ -107,16 +109,11 @@ class Loan:
                 mailbox.run(connection.receive)
             mailbox.run_first()
 
-        def receive() -> None:
-            mailbox.run(connection.receive)
-
-        def await_reply() -> bool:
-            is_written = self._dispatcher.finder.leader is connection.link and not connection.unsent
-            return is_written and bool(offer.await_input(TICK * 1000))
-
         if mailbox.has_only(handover.start) and self._step(offer, start):
+            receive = partial(mailbox.run, connection.receive)
             while not handover.finished:
-                if not (await_reply() and self._step(offer, receive)):
+                is_written = self._dispatcher.finder.leader is connection.link and not connection.unsent
+                if not (is_written and offer.await_input(TICK * 1000) and self._step(offer, receive)):
                     return mailbox.post(lambda: None)  # This recalls the thread.
 
     def _step(self, offer: Offer, function: Callable[[], None]) -> bool:

@@ -40,7 +40,7 @@ def _selector(offer: Callable[[Iterable[int], float], bool]) -> selectors.BaseSe
         _selector_cls = staticmethod(original("select", "poll"))
 
         def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-            if timeout and offer(cast(Iterable[int], self.get_map()), timeout):
+            if timeout and offer(cast("Iterable[int]", self.get_map()), timeout):
                 timeout = 0
             return super().select(timeout)
 

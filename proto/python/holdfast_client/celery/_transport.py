@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
-from functools import cached_property, partial
+from functools import cached_property, lru_cache, partial
 from typing import Any
 
 from amqp.protocol import queue_declare_ok_t
@@ -54,6 +54,7 @@ KOMBU_OPTIONS = {
     "confirm_publish",  # every send is confirmed
 }
 NO_ACK_PREFETCH = 256
+KEPT_HANDLES = 64
 LONGEST_RETENTION = 365 * 86400
 
 _encode = json.JSONEncoder(separators=(",", ":")).encode
@@ -70,6 +71,11 @@ def _temporary_queue(expires: float | None, message_ttl: float | None) -> QueueA
         "delete_unused": "with_messages",
         "delete_unused_after": min(max(expires or 60, 1), LONGEST_RETENTION),
     }
+
+
+def _queue_handles(client: Client, broker: Broker) -> Callable[[str], Queue]:
+    """A function that gives the handle for kombu's name of a queue. It keeps the latest ones for the next sends."""
+    return lru_cache(KEPT_HANDLES)(lambda name: client.queue(broker.queue(name)))
 
 
 @dataclass(eq=False)
@@ -113,6 +119,7 @@ class Channel(virtual.Channel):
         if self.priority_order not in ("rabbitmq", "redis"):
             raise ValueError(f"priority_order is 'rabbitmq' or 'redis', not {self.priority_order!r}")
         self._transport, self.holdfast, self.broker = connection, connection.holdfast, connection.broker
+        self._queue = _queue_handles(self.holdfast, self.broker)
         self._exchanges = Exchanges(self.holdfast, self.broker)
         self._by_tag: dict[str, Consumer] = {}
         self._feeds: list[Feed] = []  # also those of cancelled consumers that still hold messages
@@ -193,9 +200,6 @@ class Channel(virtual.Channel):
                 count, cursor, more = count + step.count, step.cursor or None, step.more
         return count
 
-    def _queue(self, queue: str) -> Queue:
-        return self.holdfast.queue(self.broker.queue(queue))
-
     def task_queues(self) -> Iterator[QueueInfo]:
         return task_queues(self.holdfast, self.broker.prefix)
 
@@ -259,7 +263,8 @@ class Channel(virtual.Channel):
                 options["keys"] = [self.broker.key(key) for key in (headers["id"], *headers[CHORD]["keys"])]
                 del options["key"]
             options["attributes"] = {"task": shorten(str(headers["task"]))}
-            options["deliver_at"] = eta(headers)
+            if headers.get("eta"):
+                options["deliver_at"] = eta(headers)
         elif "task" not in headers and (expiration := message["properties"].get("expiration")):
             options["ttl"] = timedelta(milliseconds=max(int(expiration), 1))
         return options
@@ -267,13 +272,14 @@ class Channel(virtual.Channel):
     def _rank(self, properties: dict[str, Any]) -> int:
         """Priorities go up to 9, or to the maximum with which the queue was declared."""
         route, declared = properties["delivery_info"], self._transport.declared
+        highest = 9
         if exchange := route["exchange"]:
             targets = [one for one in declared.values() if any(exchange == name for name, _ in one.bindings)]
-        else:
-            targets = [declared[route["routing_key"]]] if route["routing_key"] in declared else []
-        highest = max([9] + [target.max_priority for target in targets])
+            highest = max([highest] + [target.max_priority for target in targets])
+        elif (target := declared.get(route["routing_key"])) and target.max_priority > highest:
+            highest = target.max_priority
         try:
-            priority = min(max(int(properties.get("priority") or 0), 0), highest)
+            priority = min(max(int(given), 0), highest) if (given := properties.get("priority")) else 0
         except (TypeError, ValueError):
             priority = 0
         return 1 + (priority if self.priority_order == "redis" else highest - priority)
