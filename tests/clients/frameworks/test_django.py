@@ -59,6 +59,13 @@ def gated():
         time.sleep(0.01)
 
 @task
+def outlasts_its_cancellation():
+    from holdfast_client._reserve import current_allowance
+    write("started")
+    while not current_allowance.get().job.cancellation:
+        time.sleep(0.01)
+
+@task
 def query():
     connection.cursor().execute("SELECT 1")
 """
@@ -362,6 +369,24 @@ def test_a_task_that_returns_after_its_lease_or_the_grace_period_is_acked(projec
     assert worker.wait(PATIENCE) == 0
     await_stats(queue, acked_total=2)
     assert sorted(programs.notes()) == ["gated", "held"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django.tasks"], indirect=True)
+@pytest.mark.parametrize("pool", ["--concurrency=1", "--processes=1"])
+def test_a_cancel_fails_the_result_of_a_running_task_but_a_stop_does_not(project, programs, queue, pool):
+    enqueue = "print(outlasts_its_cancellation.enqueue().id)"
+    cancelled, stopped = project.shell(f"{enqueue}; {enqueue}").split()
+    worker = project.worker(pool, "--grace=0")
+    programs.notes(1)
+    queue.cancel(id=cancelled, revoke=True)
+    programs.notes(2)
+    programs.stop(worker)
+    await_stats(queue, acked_total=1, ready=0, leased=0, failed=0)
+    statuses = project.shell(
+        f"for one in {cancelled, stopped}: print(outlasts_its_cancellation.get_result(one).status)"
+    )
+    assert statuses.split() == ["FAILED", "SUCCESSFUL"]
 
 
 @pytest.mark.known_fault

@@ -84,6 +84,8 @@ class Policy:
         self.give_up_after = seconds(options.get("give_up_after", 12 * 3600), "give_up_after")
         self.interruptible = True
         """False if a framework runs the handlers, so that they cannot be cancelled."""
+        self.hears_cancels = True
+        """False if a handler has no use for the news that its job was cancelled."""
         self.subscription: Fields = {
             Field.QUEUE: queue,
             Field.FILTER: options.get("filter"),

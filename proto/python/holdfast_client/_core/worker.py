@@ -80,7 +80,7 @@ class Worker:
     def __init__(self, engine: Engine, policy: Policy, executor: Executor) -> None:
         dispatcher = engine.dispatcher
         self._host, self._policy, self._executor = dispatcher.host, policy, executor
-        fields = {**policy.subscription, Field.REPORT_CANCELS: policy.interruptible or None}
+        fields = {**policy.subscription, Field.REPORT_CANCELS: policy.hears_cancels or None}
         self._finder = dispatcher.finder
         self._subscription = Subscription(dispatcher, fields, self)
         self._settler = Settler(dispatcher, policy.queue, self)
@@ -499,7 +499,7 @@ class Worker:
                 job.renewable = False
             else:
                 job.expires_at -= extra_lease
-        elif outcome.details.gone == GoneReason.CANCELLED and self._policy.interruptible:
+        elif outcome.details.gone == GoneReason.CANCELLED and self._policy.hears_cancels:
             self._revoke(job)
         elif isinstance(outcome, GONE):
             self._lose(job)

@@ -51,7 +51,7 @@ class Feed(Executor):
         self._runner, io = runner, runner.thread()  # a runner that is collected ends its engine, which a stop needs
         # Suspects cannot run alone, because Celery decides when a prefetched task starts.
         super().__init__(io, Policy(queue, {"grace": LONGEST_TASK, "isolate_suspects": False}), UNLIMITED)
-        self.policy.interruptible = False
+        self.policy.interruptible = self.policy.hears_cancels = False
         self.prefetch, self.worker = prefetch, PrefetchWorker(self)
         self._wake, self._siblings = wake, deque([self])
         self._unsettled: set[Job] = set()  # only the engine's thread uses it
