@@ -48,7 +48,7 @@ def steady_load(name: str, gateway: str, client: holdfast.Client, token: str) ->
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls))
 
     def post() -> None:  # Each send has a new connection, and is not retried.
-        request = urllib.request.Request(f"https://{gateway}:7480/v1/send", body, {"Authorization": f"Bearer {token}"})
+        request = urllib.request.Request(f"{gateway}/v1/send", body, {"Authorization": f"Bearer {token}"})
         opener.open(request, timeout=30).read()
 
     stop = threading.Event()

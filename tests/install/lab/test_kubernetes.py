@@ -76,11 +76,12 @@ def await_waiting_node() -> None:
 
 
 @contextlib.contextmanager
-def load(name: str, voters: int = 3) -> Iterator[None]:
+def load(name: str, voters: int = 3, scheme: str = "https") -> Iterator[None]:
     token = sh("secret holdfast root-token")
     tls = ssl.create_default_context(cafile="trusted.crt")
     with holdfast.Client(",".join(f"{node}:7400" for node in NODES), token=token, tls=tls) as client:
-        with steady_load(name, get("service/holdfast-gateway", ".spec.clusterIP"), client, token):
+        gateway = get("service/holdfast-gateway", ".spec.clusterIP")
+        with steady_load(name, f"{scheme}://{gateway}:7480", client, token):
             yield
             await_health(voters)
 
@@ -107,6 +108,9 @@ class Installation(unittest.TestCase):
         print(sh("kubectl get pods -o wide; kubectl logs -l app --all-containers --prefix --tail 40 || true"))
         sh("kubectl delete sts,deploy,cronjob,job,pod,pdb,netpol,secret,cm,sa,pvc --all --grace-period 1")
         sh("kubectl delete service -l app")
+
+    def refused(self, command: str, reason: str) -> None:
+        self.assertIn(reason, sh(f"! {command} 2>&1"))
 
     def has(self, *bodies: str, voters: int = 3) -> None:
         await_health(voters)
@@ -248,9 +252,6 @@ class FiveNodes(Installation):
         await_health(5)
         sh("admin holdfast queue create kept; admin holdfast send kept first")
 
-    def refused(self, command: str, reason: str) -> None:
-        self.assertIn(reason, sh(f"! {command} 2>&1"))
-
     def test_1_changes_that_would_lose_members_are_refused(self) -> None:
         sh("admin holdfast stats q899")
         pods = get("pods -l app=holdfast,team=2026", ".items[*].metadata.uid")
@@ -327,12 +328,17 @@ class OldChart(Installation):
         sh(f"helm install holdfast deploy/{last}/chart --set nodes.separateMachines=false --wait")
         sh("admin cat /etc/holdfast/ca.crt >trusted.crt")
         sh("admin holdfast queue create kept; admin holdfast send kept first")
-        with load("upgrade-chart"):
-            sh("helm upgrade holdfast deploy/kubernetes/chart --set nodes.separateMachines=false")
+        upgrade = "helm upgrade holdfast deploy/kubernetes/chart --set nodes.separateMachines=false"
+        with load("upgrade-chart", scheme="http"):
+            self.refused(upgrade, "now serve HTTPS")
+            sh(f"{upgrade} --set 'gateway.args={{--allow-insecure}}'")
             sh("kubectl rollout status statefulset/holdfast; kubectl rollout status statefulset/holdfast-admin")
         self.assertNotIn(last, sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
-        self.assertEqual(get("jobs", "..metadata.name"), "")
-        sh("helm test holdfast")
+        sh(page("Gateway settings", 1) + upgrade)
+        await_health()
+        with load("with-tls"):
+            self.assertEqual(get("jobs", "..metadata.name"), "")
+            sh("helm test holdfast")
         self.lost_volumes_start_no_second_cluster()
 
 
