@@ -237,6 +237,13 @@ void change_check_loss(struct definitions *d, const struct change *c, enum op_co
 void object_needs(struct definitions *d, const struct object *o, uint32_t right,
                   const char *name);
 
+/* ---- push targets (kind_push.c) ---- */
+
+/* Report a problem if the URL is one that was shortened for display, unless the cluster has exactly
+ * that one as `stored`. Such a URL is valid, so messages would go to the wrong place. */
+bool push_check_url_is_whole(struct definitions *d, const struct object *o,
+                             const char *field, const char *url, const char *stored);
+
 /* ---- users (kind_user.c) ---- */
 
 /* Report each dependent as a problem, after the nodes have rejected this request for them. It

@@ -80,11 +80,31 @@ static bool fetch_targets(struct definitions *d)
                        NULL);
 }
 
+bool push_check_url_is_whole(struct definitions *d, const struct object *o,
+                             const char *field, const char *url, const char *stored)
+{
+    const char *path = url + push_url_origin_len(slice_text(url));
+    const char *query = url + push_url_public_len(slice_text(url));
+
+    if ((strcmp(path, "/...") != 0 && strcmp(query, "?...") != 0) ||
+        strcmp(url, stored) == 0) {
+        return true;
+    }
+    object_problem(d, o, field,
+                   "%s has \"...\" in place of a hidden path or query: write the whole "
+                   "URL, which an export by a user with manage has",
+                   field);
+    return false;
+}
+
 static json_t *read_target(struct definitions *d, const struct object *o)
 {
+    const json_t *stored = json_object_get(d->have[KIND_PUSH], o->id);
     struct push_settings settings;
 
     return read_settings(d, o, o->entry, &settings) &&
+                   push_check_url_is_whole(d, o, "url", settings.url,
+                                           definitions_text(stored, "url")) &&
                    queue_check_reference(d, o, "queue", o->id)
                ? definitions_keep(d, canonical(o->id, &settings))
                : NULL;

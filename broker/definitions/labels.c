@@ -2,6 +2,7 @@
 #include "broker/definitions/labels.h"
 
 #include "broker/base/creator.h"
+#include "broker/base/mns_queue.h"
 #include "raftlog/rules/labels.h"
 
 #include <string.h>
@@ -64,6 +65,11 @@ json_t *labels_read(struct definitions *d, const struct object *o, uint32_t byte
 
     if (given != NULL && !json_is_object(given) && !json_is_null(given)) {
         return object_problem(d, o, "labels", "labels must be an object of strings");
+    }
+    if (!push_check_url_is_whole(
+            d, o, MNS_ENDPOINT_LABEL, definitions_text(given, MNS_ENDPOINT_LABEL),
+            definitions_text(json_object_get(old, "labels"), MNS_ENDPOINT_LABEL))) {
+        return NULL;
     }
     json_object_foreach(given, name, text)
     {

@@ -32,6 +32,8 @@ def setUpModule():
     program, place = ROOT / "deploy/local-cluster", ["--dir", folder + "/cluster"]
     unittest.addModuleCleanup(subprocess.check_output, [program, "stop", *place])
     options = ["--auth", "yes", "--root-token-file", folder + "/root"]
+    if "HOLDFAST_TEST_PORTS" in os.environ:
+        place = [*place, "--base-port", os.environ["HOLDFAST_TEST_PORTS"].split("-")[0]]
     subprocess.check_output([program, "start", *place, "--nodes", "1", "--build", BUILD, "--", *options])
     os.environ["HOLDFAST_CLUSTER"] = subprocess.check_output([program, "addresses", *place], text=True).strip()
 
@@ -479,6 +481,23 @@ class Push(Case):
         self.assertEqual(json.loads(export())["push"], [self.TARGET])
         self.assertEqual(changes({"queues": [queue("q")]}, "--prune"), [])
         self.assertEqual(self.settles({"push": []}, "--prune"), ["delete push target q"])
+
+    def test_a_url_that_was_shortened_for_display_is_rejected(self) -> None:
+        self.settles({"queues": [queue("q")], "push": [self.TARGET]})
+        viewer = tenant("viewer", "* view")
+        self.assertIn("cannot manage any queue", tool("export", token=viewer, code=1).stderr)
+        shown = [re.search(r"http://[^\s\"]+", tool("push show q", token=token).stdout)[0] for token in (viewer, None)]
+        self.assertEqual(shown, ["http://app.test/...", "http://app.test/jobs?..."])
+        for url in shown:
+            self.rejects({"push": [{"queue": "q", "url": url}]}, r"f.json:5: .*url has .* hidden path", "--force")
+            topic = {"name": "t", "subscriptions": [{"queue": "q", "labels": {"mns.endpoint": url}}]}
+            self.rejects({"topics": [topic]}, r"f.json:\d+: .*mns.endpoint has .* hidden path")
+        self.settles({"push": [{"queue": "q", "url": "http://app.test/.../jobs"}]})
+
+    def test_a_stored_url_that_looks_shortened_stays(self) -> None:
+        tool("queue create q")
+        tool("push set q http://app.test/...")
+        self.assertEqual(changes(export()), [])
 
     def test_an_export_keeps_an_unlimited_queue(self):
         self.settles({"queues": [queue("q", max_inflight=0)], "push": [self.TARGET]})

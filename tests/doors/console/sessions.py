@@ -10,7 +10,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from support import Gateway, finish, local_cluster
+from support import Gateway, cli, finish, local_cluster
 
 ROOT = {"token": os.environ["HOLDFAST_TOKEN"]}
 PATH = "/console/session"
@@ -153,6 +153,12 @@ class Sessions(unittest.TestCase):
         file = {"queues": [{"name": f"few/{name}"} for name in "abc"]}
         response = self.one.request("POST", "/console/import", file, self.sign_in(login))
         self.assertIn("after 1 of 3 changes", response.text)
+
+    def test_an_import_rejects_a_url_whose_path_is_hidden(self) -> None:
+        file = {"queues": [{"name": "pushed"}], "push": [{"queue": "pushed", "url": "http://app.test/..."}]}
+        response = self.one.request("POST", "/console/import", file, self.sign_in(ROOT))
+        self.assertIn("in place of a hidden path", response.text)
+        self.assertEqual(cli("queue", "list", "pushed"), "")
 
     def test_definitions_are_exported_and_imported_with_the_permissions_of_the_session(self):
         login = create_user()
