@@ -39,7 +39,7 @@ const struct op_queue_info *tool_queue_info(const struct hf_queues *queues,
     return &((const struct client_answer *)queues)->reply.queue_list.queues[which];
 }
 
-int tool_report_skipped(struct tool *t, uint64_t skipped)
+int tool_report_skipped(struct tool *t, enum op_code op, uint64_t skipped)
 {
     if (skipped == 0) {
         return TOOL_DONE;
@@ -48,8 +48,9 @@ int tool_report_skipped(struct tool *t, uint64_t skipped)
     format_print(stderr,
                  "holdfast: %s: %" PRIu64
                  " skipped because another message in the queue has "
-                 "the same dedup id\n",
-                 t->command->name, skipped);
+                 "the same dedup id%s\n",
+                 t->command->name, skipped,
+                 op == OP_KICK ? ", or because the ttl has ended" : "");
     return TOOL_REFUSED;
 }
 

@@ -23,6 +23,6 @@ const struct op_queue_info *tool_queue_info(const struct hf_queues *queues,
                                             size_t which);
 
 /* Say on stderr that a kick or a replay left `skipped` messages, if it did. Returns the exit code. */
-int tool_report_skipped(struct tool *t, uint64_t skipped);
+int tool_report_skipped(struct tool *t, enum op_code op, uint64_t skipped);
 
 #endif

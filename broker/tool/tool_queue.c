@@ -602,7 +602,7 @@ static int replay_since(struct tool *t, int64_t from_ms)
     } while (last->reply.count.more);
     client_answer_free(last);
     (void)print_count(t, "replayed", count);
-    return tool_report_skipped(t, skipped);
+    return tool_report_skipped(t, OP_REPLAY, skipped);
 }
 
 int tool_replay(struct tool *t)

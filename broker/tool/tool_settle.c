@@ -229,5 +229,5 @@ int tool_kick(struct tool *t)
     } else {
         printf("%" PRIu64 " ready again\n", result.count);
     }
-    return tool_report_skipped(t, result.skipped);
+    return tool_report_skipped(t, OP_KICK, result.skipped);
 }

@@ -223,6 +223,25 @@ class Jumped(Ahead):
         local_cluster("start-node", "1")
         self.expect_everything()
 
+    def test_no_retry_is_advised_for_a_message_that_an_outage_has_expired(self) -> None:
+        self.start_ahead(nodes=1, hours=0)
+        expired = rows("send q urgent --ttl 1h")[0]["id"]
+        local_cluster("term", "1")
+        set_clocks(2)
+        local_cluster("start-node", "1")
+        until(lambda: rows("stats q")[0]["parked"] == 1, "the message is parked")
+        for line in "explain q", f"explain q {expired}":
+            advice = tool(line).stdout
+            self.assertIn("cannot be retried", advice)
+            self.assertNotIn("failed retry", advice)
+        self.assertIn("it has expired", tool("failed retry q", expired, code=1).stderr)
+        self.assertIn("the ttl has ended", tool("kick q --count 1", code=1).stderr)
+        # The error alone does not decide, because a consumer can give the same one.
+        rejected = rows("send q rejected --ttl 1h")[0]["id"]
+        tool("reject q", rows("receive q")[0]["receipt"], "--reason", "expired")
+        self.assertIn(f"failed retry q {rejected}", tool("explain q", rejected).stdout)
+        tool("failed retry q", rejected)
+
     def test_an_archive_outlasts_two_jumps(self) -> None:
         self.store_what_ages(BUILD)
         archiver = self.archiver()

@@ -250,6 +250,10 @@ static void say_remedy(struct words *w, const struct explain_message *message)
         say_command(
             w, message->retry ? " To retry it now, run " : " To deliver it now, run ",
             "schedule fire", message->id);
+    } else if (message->awaits_deletion) {
+        say(w,
+            " Its ttl ended during an outage or a jump of the clocks, so it cannot be "
+            "retried. If its work is still needed, send a new message.");
     } else if (message->state == MESSAGE_PARKED) {
         say_command(w, " To retry it, run ", "failed retry", message->id);
     }

@@ -74,6 +74,7 @@ static bool describe(struct explaining *x, struct message_id id, struct lookup *
         .id = machine_message_id(x->m, message.sent_ms, id.low),
         .state = found->place.state,
         .retry = standing_is_between_attempts(&found->slot),
+        .awaits_deletion = slot_awaits_deletion(&found->slot),
         .failures = found->slot.failures,
         .due_ms = found->place.due_ms,
         .since_ms = found->slot.since_ms,

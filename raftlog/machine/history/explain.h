@@ -54,6 +54,7 @@ struct explain_message {
     struct message_id id;
     enum message_state state;
     bool retry;
+    bool awaits_deletion; /* See slot_awaits_deletion. */
     uint32_t failures;
     /* The deadline of a leased message, or the due time of a scheduled one. 0 if unknown. */
     int64_t due_ms;

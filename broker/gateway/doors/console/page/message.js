@@ -194,7 +194,13 @@ export function actions(queue, message) {
   const which = { queue, id: message.id };
   const { fire, move, priority, revoke, cancel } = changes(which, `the message “${excerpt(message, 60)}”`);
   const again = (name, operation) =>
-    button(name, async () => `${some((await call(operation, which)).count, "message")} ready again.`);
+    button(name, async () => {
+      const { count: changed } = await call(operation, which);
+      if (!changed && operation === "kick") {
+        throw new Error("The message has expired, so it cannot be retried.");
+      }
+      return `${some(changed, "message")} ready again.`;
+    });
   // The message may have become due or been parked since it was shown, and is deleted all the same.
   const remove = cancel({ include_ready: true, include_returned: true });
   const byState = {

@@ -69,8 +69,8 @@ function receive(queue) {
   });
 }
 
-const readyAgain = ({ changed, skipped }) =>
-  `${some(changed, "message")} ready again.${skipped ? ` ${count(skipped)} skipped because another message has the same dedup id.` : ""}`;
+const readyAgain = ({ changed, skipped, otherCause = "" }) =>
+  `${some(changed, "message")} ready again.${skipped ? ` ${count(skipped)} skipped because another message has the same dedup id${otherCause}.` : ""}`;
 
 async function kick(queue) {
   const { parked = 0 } = await queueNow(queue);
@@ -82,7 +82,8 @@ async function kick(queue) {
     act: ({ wanted }, progress) => {
       let last = { count: 1 };
       // Each step meets the skipped ones again, so only the last one's count is reported.
-      const report = ({ changed }) => readyAgain({ changed, skipped: last.skipped });
+      const otherCause = ", or because the ttl has ended";
+      const report = ({ changed }) => readyAgain({ changed, skipped: last.skipped, otherCause });
       return bulk({ verb: "Retried", total: wanted, progress, report }, async (step) => {
         for (let kicked = 0; last.count > 0 && kicked < wanted; kicked += last.count ?? 0) {
           last = await step(() => call("kick", { queue, count: Math.min(KICK_MAX, wanted - kicked) }));
