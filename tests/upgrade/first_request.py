@@ -79,6 +79,19 @@ class MemberDown(Case):
                 cluster.start(cluster.nodes[:1])
                 cluster.check_digests()
 
+    def test_a_rule_without_catch_up_is_applied_only_once(self) -> None:
+        """A file leaves out the value `one`, although the default of level 10 is `skip`."""
+        with stored_cluster("0.9.0") as cluster:
+            cluster.start(cluster.nodes[1:])
+            self.assert_served()
+            rule = {"queue": "ruled", "key": "k", "every": "1h", "template": {"body": "x"}}
+            for given in rule, {**rule, "catch_up": "skip"}, rule:
+                Path("f.json").write_text(json.dumps({"queues": [{"name": "ruled"}], "recurring": [given]}))
+                self.assertNotEqual(rows("apply f.json")[0]["changes"], [])
+                self.assertEqual(rows("apply f.json")[0]["changes"], [])
+                self.assertEqual(rows("recur list ruled")[0]["catch_up"], given.get("catch_up", "one"))
+            self.assert_served()
+
 
 class Killed(Case):
     def test_a_kill_during_the_raise_loses_nothing(self) -> None:
