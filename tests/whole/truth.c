@@ -25,6 +25,7 @@ static struct {
     /* Since the cluster last settled. */
     int64_t slept_ms;
     int64_t slowest_clock_ms; /* Of those from which a new leader may have begun. */
+    bool has_stopped[HOSTS_MAX + 1]; /* Since there last was a leader. */
 } truth;
 
 static unsigned wrong_clocks(void)
@@ -37,10 +38,28 @@ static unsigned wrong_clocks(void)
     return count;
 }
 
+/* Only then does cluster time resume from the earliest clock of the first majority. The stops need
+ * not overlap: the last node that knows the time may stop before another hears it. */
+static bool all_have_stopped(void)
+{
+    bool all = true;
+
+    for (unsigned host = 1; host <= truth.nodes; host++) {
+        truth.has_stopped[host] =
+            host_leader() == 0 && (truth.has_stopped[host] || host_log(host) == NULL);
+        all &= truth.has_stopped[host];
+    }
+    return all;
+}
+
 static void look(void)
 {
     int64_t errors_ms[HOSTS_MAX];
     const unsigned deciding = truth.one_clock_decides ? 1 : truth.nodes / 2 + 1;
+    /* One wrong clock must not hold cluster time back in an ordinary failover. */
+    const bool clocks_decide =
+        all_have_stopped() ||
+        (host_leader() == 0 && wrong_clocks() >= MIN(deciding, 2));
 
     memcpy(errors_ms, truth.recent_error_ms, sizeof errors_ms);
     qsort(errors_ms, truth.nodes, sizeof *errors_ms, probe_compare_i64);
@@ -48,7 +67,7 @@ static void look(void)
         truth.ahead_ms[period] =
             MAX(truth.ahead_ms[period], errors_ms[truth.nodes - deciding]);
     }
-    for (unsigned host = 1; host <= truth.nodes && host_leader() == 0; host++) {
+    for (unsigned host = 1; host <= truth.nodes && clocks_decide; host++) {
         truth.slowest_clock_ms = MIN(truth.slowest_clock_ms, truth.error_ms[host]);
     }
 }
