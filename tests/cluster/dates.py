@@ -258,7 +258,7 @@ class Jumped(Ahead):
         archiver.stop()
         self.archiver().catch_up()  # A start prunes at once.
         tool("archive recover archive --queue kept --until", rfc3339(before))
-        self.assertIn("waits", [message["body"] for message in rows("peek kept")])
+        self.assertEqual([message["body"] for message in rows("peek kept")], ["waits", "urgent"])
 
     def test_a_month_old_backup_has_all_its_messages(self) -> None:
         release = os.environ.get("HOLDFAST_RELEASE")

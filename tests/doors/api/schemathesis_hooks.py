@@ -32,7 +32,7 @@ UNSTATED_RULES = [
     r"the queue must be a consumer group of the topic",
 ]
 QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice|it requires bundle"
-QUERY_RULES += r"|an extend by more than 0|a release with a delay"
+QUERY_RULES += r"|^checkpoint .* only to an extend by more than 0|^pause_group .* only to a release with a delay"
 BOUND = r"must be \d+ to \d+|is longer than the maximum|must be from|must be an integer from"
 
 # These would remove the seeded objects, or stream without end. They get names with a prefix.
@@ -146,3 +146,14 @@ def accepts_valid_requests(context, response, case):
     rules += [BOUND] * has_string_amount([case.body, dict(case.query)])
     texts = (error["status"], error.get("element", ""), error["message"])
     assert any(re.search(rule, text) for rule in rules for text in texts), "a valid request was rejected"
+
+
+@schemathesis.check
+def is_too_large_only_if_long(context, response, case):
+    """openapi.sh counts these two statuses as rejections, but they must not stand in for a 400."""
+    url = response.request.url
+    if response.status_code == 414:
+        assert len(url) + 64 * url.count("&") > 8192, "a short URL was rejected as too long"
+    if response.status_code == 413:
+        size = len(url) + len(response.request.body or b"")
+        assert size > 4096, "a request was rejected as too large, although it is below the limit of a checkpoint"
