@@ -33,6 +33,16 @@ int tool_ask(struct tool *t, const struct op_request *request,
                : tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
 }
 
+bool tool_turn_page(struct tool_cursor *cursor, struct slice next)
+{
+    *cursor = (struct tool_cursor){0};
+    if (next.len == 0 || next.len > LIMIT_CURSOR) {
+        return false;
+    }
+    cursor->position = slice_of(memcpy(cursor->text, next.data, next.len), next.len);
+    return true;
+}
+
 const struct op_queue_info *tool_queue_info(const struct hf_queues *queues,
                                             size_t which)
 {

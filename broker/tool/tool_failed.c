@@ -26,7 +26,7 @@ static int list_messages(struct selection *s, int64_t limit)
         }
         tool_show_peeked(s->t, &answer->messages);
         left -= (int64_t)answer->messages.count;
-        more = selection_turn_page(s, answer->reply.failed_list.cursor);
+        more = tool_turn_page(&s->cursor, answer->reply.failed_list.cursor);
         client_answer_free(answer);
     }
     if (left == limit && !s->t->json) {
@@ -169,7 +169,7 @@ static int list_errors(struct selection *s, int64_t limit)
             for (uint32_t i = 0; i < page->error_count; i++) {
                 add_error(rows, &page->errors[i]);
             }
-            more = selection_turn_page(s, page->cursor);
+            more = tool_turn_page(&s->cursor, page->cursor);
             client_answer_free(answer);
         }
     }

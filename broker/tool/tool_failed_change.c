@@ -38,7 +38,7 @@ static struct op_request request_of(const struct change *c, const struct selecti
     .queue = slice_text(s->t->words[0]), .entries = entries, .count = count,           \
     .error_id = s->error_id, .last_error = s->error, .all = s->all,                    \
     .partial = s->partial, .tag = s->tag, .key = s->key, .group = s->group,            \
-    .since = s->since, .cursor = s->cursor, .dry_run = c->dry_run
+    .since = s->since, .cursor = s->cursor.position, .dry_run = c->dry_run
     if (s->retrying) {
         return (struct op_request){
             .op = OP_RETRYING_CHANGE,
@@ -74,7 +74,7 @@ static int change_selected(struct change *c)
             return rc;
         }
         add_page(c, &answer->reply.failed);
-        more = selection_turn_page(s, answer->reply.failed.cursor);
+        more = tool_turn_page(&s->cursor, answer->reply.failed.cursor);
         client_answer_free(answer);
         progress_report(s->t->progress, c->count, 0);
     }
@@ -183,7 +183,7 @@ static int find_selected(struct selection *s, FILE *found)
              i++) { /* A leader of level 10 returns these. */
             append_id(found, page->messages[i].id);
         }
-        more = selection_turn_page(s, page->cursor);
+        more = tool_turn_page(&s->cursor, page->cursor);
         client_answer_free(answer);
     }
     return TOOL_DONE;

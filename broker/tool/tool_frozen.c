@@ -23,11 +23,6 @@ struct subject {
     struct slice feature;
 };
 
-struct cursor {
-    struct slice position;
-    uint8_t bytes[LIMIT_CURSOR];
-};
-
 static struct subject subject_of(const struct tool *t)
 {
     const struct slice command = slice_text(t->command->name);
@@ -40,16 +35,6 @@ static struct subject subject_of(const struct tool *t)
         return (struct subject){.kind = "topic", .topic = name};
     }
     return (struct subject){.kind = "feature", .feature = name};
-}
-
-/* Returns false if that was the last page. */
-static bool turn_page(struct cursor *cursor, struct slice next)
-{
-    if (next.len == 0 || next.len > sizeof cursor->bytes) {
-        return false;
-    }
-    cursor->position = slice_of(memcpy(cursor->bytes, next.data, next.len), next.len);
-    return true;
 }
 
 /* ---- freeze and thaw ---- */
@@ -153,7 +138,7 @@ static void show_frozen(const struct tool *t, const struct op_frozen_info *info)
 
 int tool_cluster_frozen(struct tool *t)
 {
-    struct cursor cursor = {0};
+    struct tool_cursor cursor = {0};
     uint64_t count = 0;
 
     for (bool more = true; more;) {
@@ -169,7 +154,7 @@ int tool_cluster_frozen(struct tool *t)
         for (uint32_t i = 0; i < answer->reply.frozen_list.count; i++, count++) {
             show_frozen(t, &answer->reply.frozen_list.frozen[i]);
         }
-        more = turn_page(&cursor, answer->reply.frozen_list.cursor);
+        more = tool_turn_page(&cursor, answer->reply.frozen_list.cursor);
         client_answer_free(answer);
     }
     if (count == 0 && !t->json) {
@@ -257,7 +242,7 @@ static bool print_exported(const struct client_answer *answer)
 int tool_export_frozen(struct tool *t)
 {
     const struct subject s = subject_of(t);
-    struct cursor cursor = {0};
+    struct tool_cursor cursor = {0};
     uint64_t exported = 0;
     uint64_t skipped = 0;
 
@@ -279,7 +264,7 @@ int tool_export_frozen(struct tool *t)
         }
         exported += answer->messages.count;
         skipped += answer->reply.frozen_export.skipped;
-        more = turn_page(&cursor, answer->reply.frozen_export.cursor);
+        more = tool_turn_page(&cursor, answer->reply.frozen_export.cursor);
         client_answer_free(answer);
     }
     (void)fflush(stdout); /* A failed write shows in ferror at the end. */

@@ -3,6 +3,7 @@
 
 #include "broker/base/invisible.h"
 #include "broker/base/units.h"
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_login.h"
@@ -352,7 +353,7 @@ static void print_page(const struct tool *t, const struct hf_push_targets *page,
 int tool_push_list(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
-    char after[LIMIT_QUEUE_NAME + 1] = "";
+    struct tool_cursor after = {0};
     int width = (int)strlen("QUEUE");
     bool more = true;
 
@@ -360,18 +361,13 @@ int tool_push_list(struct tool *t)
         struct hf_push_targets *page;
         struct hf_error error;
 
-        if (hf_push_list(client, t->word_count > 0 ? t->words[0] : NULL, after, &page,
-                         &error) != HF_OK) {
+        if (hf_push_list(client, t->word_count > 0 ? t->words[0] : NULL, after.text,
+                         &page, &error) != HF_OK) {
             return tool_refused(t, NULL, &error);
         }
-        print_page(t, page, after[0] == '\0', &width);
-        more = page->more && page->count > 0;
-        if (more) {
-            const struct hf_bytes last = page->items[page->count - 1].queue;
-
-            (void)snprintf(after, sizeof after, "%.*s", (int)last.len,
-                           (const char *)last.data);
-        }
+        print_page(t, page, after.position.len == 0, &width);
+        more = page->more && page->count > 0 &&
+               tool_turn_page(&after, client_slice(page->items[page->count - 1].queue));
         hf_push_targets_free(page);
     }
     return client != NULL ? TOOL_DONE : TOOL_USAGE;

@@ -250,7 +250,7 @@ static int each_page(struct tool *t, bool counters)
 {
     struct hf_client *client = tool_client(t);
     const char *prefix = !counters && t->word_count > 0 ? t->words[0] : NULL;
-    char after[130] = "";
+    struct tool_cursor after = {0};
     struct hf_queues *queues;
     struct hf_error error;
     bool more = true;
@@ -259,8 +259,9 @@ static int each_page(struct tool *t, bool counters)
         return TOOL_USAGE;
     }
     while (more) {
-        int rc = counters ? hf_stats(client, NULL, after, PAGE, &queues, &error)
-                          : hf_queue_list(client, prefix, after, PAGE, &queues, &error);
+        int rc = counters ? hf_stats(client, NULL, after.text, PAGE, &queues, &error)
+                          : hf_queue_list(client, prefix, after.text, PAGE, &queues,
+                                          &error);
 
         if (rc != HF_OK) {
             return tool_refused(t, prefix, &error);
@@ -281,10 +282,9 @@ static int each_page(struct tool *t, bool counters)
             if (!t->json && counters) {
                 print_counters(queues, i);
             }
-            snprintf(after, sizeof after, "%.*s", (int)q->name.len,
-                     (const char *)q->name.data);
         }
-        more = queues->more && queues->count > 0;
+        more = queues->more && queues->count > 0 &&
+               tool_turn_page(&after, client_slice(queues->items[queues->count - 1].name));
         hf_queues_free(queues);
     }
     return TOOL_DONE;

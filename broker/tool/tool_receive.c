@@ -1,6 +1,7 @@
 /* tool_receive.c: receive and peek. */
 #include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
 
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_selection.h"
@@ -283,8 +284,7 @@ int tool_peek(struct tool *t)
     bool retrying = state_name != NULL && strcmp(state_name, "retrying") == 0;
     int state = state_name != NULL && !retrying ? format_read_state(state_name) : HF_MESSAGE_READY;
     struct hf_client *client = tool_client(t);
-    unsigned char cursor_bytes[512];
-    struct hf_bytes cursor = {NULL, 0};
+    struct tool_cursor cursor = {0};
     struct hf_messages *messages;
     struct hf_error error;
     int64_t limit = 10;
@@ -312,25 +312,20 @@ int tool_peek(struct tool *t)
             .group = group != NULL ? slice_text(group) : (struct slice){0},
             .tag = tag,
             .task = task,
-            .cursor = client_slice(cursor),
+            .cursor = cursor.position,
             .limit = page};
 
         if (peek_page(t, &op, &messages, &error) != HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }
-        if (messages->count == 0 && cursor.data == NULL && state_name == NULL &&
+        if (messages->count == 0 && cursor.position.len == 0 && state_name == NULL &&
             tag.len + task.len == 0 && isatty(STDOUT_FILENO)) {
             fprintf(stderr, "no ready messages; use --state to see the others\n");
         }
         tool_show_peeked(t, messages);
         limit -= (int64_t)messages->count;
-        cursor.data = NULL;
-        if (messages->cursor.data != NULL &&
-            messages->cursor.len <= sizeof cursor_bytes) {
-            memcpy(cursor_bytes, messages->cursor.data, messages->cursor.len);
-            cursor = hf_data(cursor_bytes, messages->cursor.len);
-        }
+        (void)tool_turn_page(&cursor, client_slice(messages->cursor));
         hf_messages_free(messages);
-    } while (limit > 0 && cursor.data != NULL);
+    } while (limit > 0 && cursor.position.len > 0);
     return TOOL_DONE;
 }

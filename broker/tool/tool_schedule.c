@@ -1,6 +1,7 @@
 /* tool_schedule.c: schedule list, count, get, cancel, reschedule, fire, priority. */
 #include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
 
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 
@@ -60,14 +61,15 @@ static bool is_due(const struct hf_message *m, const struct hf_due *due)
 static int walk_key(struct tool *t, const char *key, const struct hf_due *due,
                     bool show, int64_t limit, uint64_t *count)
 {
-    unsigned char cursor_bytes[512];
-    struct hf_bytes cursor = {NULL, 0};
+    struct tool_cursor cursor = {0};
     struct hf_messages *messages;
     struct hf_error error;
 
     *count = 0;
     do {
-        int rc = look(t, &(struct hf_topic_peek){.key = key, .cursor = cursor, .limit = PAGE}, &messages, &error);
+        const struct hf_topic_peek which = {
+            .key = key, .cursor = client_bytes(cursor.position), .limit = PAGE};
+        int rc = look(t, &which, &messages, &error);
 
         if (rc == HF_E_MESSAGE_NOT_FOUND) {
             return TOOL_DONE; /* none is an answer, as without a key */
@@ -84,14 +86,32 @@ static int walk_key(struct tool *t, const char *key, const struct hf_due *due,
                 limit--;
             }
         }
-        cursor.data = NULL;
-        if (messages->cursor.data != NULL &&
-            messages->cursor.len <= sizeof cursor_bytes) {
-            memcpy(cursor_bytes, messages->cursor.data, messages->cursor.len);
-            cursor = hf_data(cursor_bytes, messages->cursor.len);
-        }
+        (void)tool_turn_page(&cursor, client_slice(messages->cursor));
         hf_messages_free(messages);
-    } while (limit > 0 && cursor.data != NULL);
+    } while (limit > 0 && cursor.position.len > 0);
+    return TOOL_DONE;
+}
+
+/* Show the first `limit` messages that `which` selects. An error names `subject`. */
+static int show_pages(struct tool *t, struct hf_topic_peek which, int64_t limit,
+                      const char *subject)
+{
+    struct tool_cursor cursor = {0};
+
+    for (bool more = true; more && limit > 0;) {
+        struct hf_messages *messages;
+        struct hf_error error;
+
+        which.cursor = client_bytes(cursor.position);
+        which.limit = limit < PAGE ? (unsigned)limit : PAGE;
+        if (look(t, &which, &messages, &error) != HF_OK) {
+            return tool_refused(t, subject, &error);
+        }
+        tool_show_peeked(t, messages);
+        limit -= (int64_t)messages->count;
+        more = tool_turn_page(&cursor, client_slice(messages->cursor));
+        hf_messages_free(messages);
+    }
     return TOOL_DONE;
 }
 
@@ -99,10 +119,6 @@ int tool_schedule_list(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
     struct hf_due due = {.has_from = 0};
-    unsigned char cursor_bytes[512];
-    struct hf_bytes cursor = {NULL, 0};
-    struct hf_messages *messages;
-    struct hf_error error;
     const char *key = tool_flag(t, "key");
     int64_t limit = LIMIT_UNLESS;
     uint64_t count;
@@ -115,23 +131,7 @@ int tool_schedule_list(struct tool *t)
     if (key != NULL) {
         return walk_key(t, key, &due, true, limit, &count);
     }
-    do {
-        unsigned page = limit < PAGE ? (unsigned)limit : PAGE;
-
-        if (look(t, &(struct hf_topic_peek){.due = due, .cursor = cursor, .limit = page}, &messages, &error) != HF_OK) {
-            return tool_refused(t, t->words[0], &error);
-        }
-        tool_show_peeked(t, messages);
-        limit -= (int64_t)messages->count;
-        cursor.data = NULL;
-        if (messages->cursor.data != NULL &&
-            messages->cursor.len <= sizeof cursor_bytes) {
-            memcpy(cursor_bytes, messages->cursor.data, messages->cursor.len);
-            cursor = hf_data(cursor_bytes, messages->cursor.len);
-        }
-        hf_messages_free(messages);
-    } while (limit > 0 && cursor.data != NULL);
-    return TOOL_DONE;
+    return show_pages(t, (struct hf_topic_peek){.due = due}, limit, t->words[0]);
 }
 
 static void print_bucket(const struct tool *t, int64_t start_ms, int64_t width_ms,
@@ -228,32 +228,14 @@ int tool_read_target(struct tool *t, struct hf_id *id, const char **key)
 int tool_schedule_get(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
-    unsigned char cursor_bytes[512];
-    struct hf_bytes cursor = {NULL, 0};
-    struct hf_messages *messages;
-    struct hf_error error;
     struct hf_id id = {0, 0};
     const char *key;
-    int rc;
 
     if (client == NULL || tool_read_target(t, &id, &key) != TOOL_DONE) {
         return TOOL_USAGE;
     }
-    do {
-        rc = look(t, &(struct hf_topic_peek){.id = key == NULL ? &id : NULL, .key = key, .cursor = cursor, .limit = PAGE}, &messages, &error);
-        if (rc != HF_OK) {
-            return tool_refused(t, key != NULL ? key : t->words[1], &error);
-        }
-        tool_show_peeked(t, messages);
-        cursor.data = NULL;
-        if (messages->cursor.data != NULL &&
-            messages->cursor.len <= sizeof cursor_bytes) {
-            memcpy(cursor_bytes, messages->cursor.data, messages->cursor.len);
-            cursor = hf_data(cursor_bytes, messages->cursor.len);
-        }
-        hf_messages_free(messages);
-    } while (cursor.data != NULL);
-    return TOOL_DONE;
+    return show_pages(t, (struct hf_topic_peek){.id = key == NULL ? &id : NULL, .key = key},
+                      INT64_MAX, key != NULL ? key : t->words[1]);
 }
 
 static void print_changed(const struct hf_change *change,

@@ -92,16 +92,6 @@ void selection_print_none(FILE *out, const struct selection *s)
     }
 }
 
-bool selection_turn_page(struct selection *s, struct slice cursor)
-{
-    s->cursor = (struct slice){0};
-    if (cursor.len > 0 && cursor.len <= sizeof s->cursor_bytes) {
-        s->cursor =
-            slice_of(memcpy(s->cursor_bytes, cursor.data, cursor.len), cursor.len);
-    }
-    return s->cursor.data != NULL;
-}
-
 struct op_request selection_list_request(const struct selection *s,
                                          enum selection_page page, int64_t limit)
 {
@@ -109,8 +99,8 @@ struct op_request selection_list_request(const struct selection *s,
     .queue = slice_text(s->t->words[0]), .by_error = page == SELECTION_ERRORS,         \
     .only_ids = page == SELECTION_IDS, .error_id = s->error_id,                        \
     .last_error = s->error, .partial = s->partial, .tag = s->tag, .key = s->key,       \
-    .group = s->group, .task = s->task, .cursor = s->cursor, .since = s->since,        \
-    .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
+    .group = s->group, .task = s->task, .cursor = s->cursor.position,                  \
+    .since = s->since, .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
     return s->retrying
                ? (struct op_request){.op = OP_RETRYING_LIST,
                                      .retrying_list = {FIELDS, .include_ready = true}}

@@ -4,6 +4,7 @@
 
 #include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
 
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "proto/error_text.h"
 
@@ -23,9 +24,8 @@ struct selection {
     struct slice key;
     struct slice group;
     struct optional_ms since;
-    struct slice cursor;
+    struct tool_cursor cursor;
     uint8_t id_bytes[ERROR_TEXT_ID_BYTES];
-    uint8_t cursor_bytes[LIMIT_CURSOR];
 };
 
 /* Read a flag such as --tag. False: the value is empty or too long, and that was reported. An empty
@@ -51,7 +51,5 @@ struct op_request selection_list_request(const struct selection *s,
                                          enum selection_page page, int64_t limit);
 /* A client_convert_fn for a page of messages. */
 int selection_convert_page(struct client_answer *answer);
-/* False: that was the last page. */
-bool selection_turn_page(struct selection *s, struct slice cursor);
 
 #endif

@@ -330,7 +330,7 @@ int tool_topic_show(struct tool *t)
 int tool_topic_list(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
-    char after[256] = "";
+    struct tool_cursor after = {0};
     struct hf_topics *topics;
     struct hf_error error;
     bool more;
@@ -339,20 +339,15 @@ int tool_topic_list(struct tool *t)
         return TOOL_USAGE;
     }
     do {
-        if (hf_topic_list(client, t->word_count > 0 ? t->words[0] : NULL, after, PAGE,
-                          &topics, &error) != HF_OK) {
+        if (hf_topic_list(client, t->word_count > 0 ? t->words[0] : NULL, after.text,
+                          PAGE, &topics, &error) != HF_OK) {
             return tool_refused(t, NULL, &error);
         }
         for (size_t i = 0; i < topics->count; i++) {
             print_topic(t, topics, i, false);
         }
-        more = topics->more && topics->count > 0;
-        if (more) {
-            const struct hf_bytes *last = &topics->items[topics->count - 1].name;
-
-            snprintf(after, sizeof after, "%.*s", (int)last->len,
-                     (const char *)last->data);
-        }
+        more = topics->more && topics->count > 0 &&
+               tool_turn_page(&after, client_slice(topics->items[topics->count - 1].name));
         hf_topics_free(topics);
     } while (more);
     return TOOL_DONE;

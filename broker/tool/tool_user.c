@@ -1,5 +1,7 @@
 /* tool_user.c: user create, password, disable, enable, delete, list, show, grant, revoke,
  * token, revoke-token. */
+#include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/base/proxy_key.h"
 #include "broker/base/text_input.h"
 #include "broker/tool/tool_commands.h"
@@ -74,24 +76,18 @@ static void warn_if_not_enforced(const struct tool *t)
     }
 }
 
-/* A page's last name, for the next one. */
-static void keep_last(char after[256], const struct hf_bytes *last)
-{
-    snprintf(after, 256, "%.*s", (int)last->len, (const char *)last->data);
-}
-
 /* The user of this name: *found says whether it is there. */
 static int look_up(struct tool *t, struct hf_client *client, const char *name,
                    bool *found, bool *password, bool *disabled)
 {
-    char after[256] = "";
+    struct tool_cursor after = {0};
     struct hf_users *users;
     struct hf_error error;
     bool more = true;
 
     *found = false;
     while (more && !*found) {
-        if (hf_user_list(client, after, PAGE, &users, &error) != HF_OK) {
+        if (hf_user_list(client, after.text, PAGE, &users, &error) != HF_OK) {
             return tool_refused(t, name, &error);
         }
         for (size_t i = 0; i < users->count && !*found; i++) {
@@ -102,10 +98,8 @@ static int look_up(struct tool *t, struct hf_client *client, const char *name,
             *password = u->password != 0;
             *disabled = u->disabled != 0;
         }
-        more = users->more && users->count > 0;
-        if (more) {
-            keep_last(after, &users->items[users->count - 1].name);
-        }
+        more = users->more && users->count > 0 &&
+               tool_turn_page(&after, client_slice(users->items[users->count - 1].name));
         hf_users_free(users);
     }
     return TOOL_DONE;
@@ -277,7 +271,7 @@ int tool_user_delete(struct tool *t)
 int tool_user_list(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
-    char after[256] = "";
+    struct tool_cursor after = {0};
     struct hf_users *users;
     struct hf_error error;
     bool more;
@@ -286,7 +280,7 @@ int tool_user_list(struct tool *t)
         return TOOL_USAGE;
     }
     do {
-        if (hf_user_list(client, after, PAGE, &users, &error) != HF_OK) {
+        if (hf_user_list(client, after.text, PAGE, &users, &error) != HF_OK) {
             return tool_refused(t, NULL, &error);
         }
         for (size_t i = 0; i < users->count; i++) {
@@ -317,10 +311,8 @@ int tool_user_list(struct tool *t)
                 putchar('\n');
             }
         }
-        more = users->more && users->count > 0;
-        if (more) {
-            keep_last(after, &users->items[users->count - 1].name);
-        }
+        more = users->more && users->count > 0 &&
+               tool_turn_page(&after, client_slice(users->items[users->count - 1].name));
         hf_users_free(users);
     } while (more);
     return TOOL_DONE;
@@ -340,14 +332,14 @@ static void rights_text(unsigned sum, char out[64])
 
 static int show_grants(struct tool *t, struct hf_client *client, json_t *list)
 {
-    char after[256] = "";
+    struct tool_cursor after = {0};
     struct hf_grants *grants;
     struct hf_error error;
     char text[64];
     bool more;
 
     do {
-        if (hf_grant_list(client, t->words[0], after, PAGE, &grants, &error) != HF_OK) {
+        if (hf_grant_list(client, t->words[0], after.text, PAGE, &grants, &error) != HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }
         for (size_t i = 0; i < grants->count; i++) {
@@ -363,10 +355,8 @@ static int show_grants(struct tool *t, struct hf_client *client, json_t *list)
                        (const char *)g->scope.data);
             }
         }
-        more = grants->more && grants->count > 0;
-        if (more) {
-            keep_last(after, &grants->items[grants->count - 1].scope);
-        }
+        more = grants->more && grants->count > 0 &&
+               tool_turn_page(&after, client_slice(grants->items[grants->count - 1].scope));
         hf_grants_free(grants);
     } while (more);
     return TOOL_DONE;

@@ -8,6 +8,7 @@
 #include "broker/archive/plan.h"
 #include "broker/definitions/definitions.h"
 #include "broker/tool/archive/tool_archive_replay.h"
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_commands.h"
 #include "proto/bytes.h"
 #include "proto/crc32c.h"
@@ -197,7 +198,7 @@ static int list_rules(struct recovery *r, struct slice queue, struct hf_error *e
 {
     struct op_request list = {.op = OP_RECUR_LIST,
                               .recur_list = {.queue = queue, .limit = LIMIT_LIST}};
-    uint8_t after[LIMIT_KEY];
+    struct tool_cursor after = {0};
     bool more = true;
 
     r->existing_rules = json_object();
@@ -211,9 +212,8 @@ static int list_rules(struct recovery *r, struct slice queue, struct hf_error *e
         for (uint32_t i = 0; i < answer->reply.recur_list.count; i++) {
             struct slice key = answer->reply.recur_list.recurs[i].key;
 
-            list.recur_list.after =
-                slice_of(after, key.len < sizeof after ? key.len : sizeof after);
-            memcpy(after, key.data, list.recur_list.after.len);
+            (void)tool_turn_page(&after, key);
+            list.recur_list.after = after.position;
             json_object_setn_new_nocheck(r->existing_rules, (const char *)key.data,
                                          key.len, json_true());
         }
