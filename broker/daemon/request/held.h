@@ -14,14 +14,13 @@
 
 struct held_lease {
     uint8_t receipt[RECEIPT_BYTES];
-    uint8_t queue_len; /* 0 = free place */
+    uint8_t queue_len;
     char queue[LIMIT_QUEUE_NAME];
 };
 
 /* Zero-initialise. */
 struct held {
-    struct held_lease *leases; /* open addressing, linear probing */
-    uint32_t size;             /* a power of two, or 0 */
+    struct held_entry *table;
     uint32_t count;
 };
 
