@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/error_name.h"
+#include "proto/fnv.h"
 
 #include <string.h>
 
@@ -265,13 +266,7 @@ struct slice error_text_mask_name(struct slice line, uint8_t *room)
     return mask(line, true, room);
 }
 
-/* FNV-1a. */
 uint64_t error_text_hash(struct slice text)
 {
-    uint64_t hash = 0xcbf29ce484222325ull;
-
-    for (uint32_t i = 0; i < text.len; i++) {
-        hash = (hash ^ text.data[i]) * 0x100000001b3ull;
-    }
-    return hash;
+    return fnv_add(FNV_START, text.data, text.len);
 }

@@ -4,6 +4,7 @@
  * 18 closed" are the same news. */
 #include "broker/base/log.h"
 #include "broker/base/invisible.h"
+#include "proto/fnv.h"
 
 #include <stdarg.h>
 #include <stdint.h>
@@ -76,14 +77,14 @@ static size_t log_time(char *buf, size_t size, int64_t wall_ms)
 /* FNV-1a over everything but digits. */
 static uint64_t log_hash(const char *area, const char *text)
 {
-    uint64_t hash = 14695981039346656037ull;
+    uint64_t hash = FNV_START;
 
     for (int part = 0; part < 2; part++) {
         for (const char *p = part == 0 ? area : text; *p != '\0'; p++) {
             if (*p >= '0' && *p <= '9') {
                 continue;
             }
-            hash = (hash ^ (uint8_t)*p) * 1099511628211ull;
+            hash = fnv_add(hash, p, 1);
         }
     }
     return hash;

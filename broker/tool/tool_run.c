@@ -9,6 +9,7 @@
 #include "broker/tool/tool_spawn.h"
 #include "broker/base/units.h"
 #include "broker/tool/tool_json.h"
+#include "proto/fnv.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -702,7 +703,7 @@ void tool_name_session(struct tool *t)
 {
     char who[320] = "";
     size_t len;
-    uint64_t hash = 14695981039346656037ull;
+    uint64_t hash = FNV_START;
 
     (void)gethostname(who,
                       256); /* without a name: shared with other nameless machines */
@@ -711,9 +712,7 @@ void tool_name_session(struct tool *t)
     snprintf(who + len, sizeof who - len, " %lu %lu", (unsigned long)getuid(),
              (unsigned long)getpid() % SESSIONS_SHARED);
     for (unsigned i = 0; i < HF_SESSION_BYTES; i++) {
-        for (const char *at = who; *at != '\0'; at++) {
-            hash = (hash ^ (unsigned char)*at) * 1099511628211ull;
-        }
+        hash = fnv_add(hash, who, strlen(who));
         t->session[i] = (unsigned char)(hash >> 32);
     }
     t->session[0] |= 1; /* all zero is no session */

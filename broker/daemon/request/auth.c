@@ -3,6 +3,7 @@
 
 #include "broker/base/proxy_key.h"
 #include "proto/check.h"
+#include "proto/fnv.h"
 #include "proto/slice_ops.h"
 
 #include <stdio.h>
@@ -359,18 +360,13 @@ bool auth_holds(struct auth *a, struct machine *m, int64_t now_ms)
 
 static struct auth_rights *cached(struct auth *a, struct slice name, bool beginning)
 {
-    uint32_t hash = 2166136261u;
-
     if (a->rights == NULL) {
         a->rights = calloc(AUTH_CACHE, sizeof *a->rights);
     }
     if (a->rights == NULL || name.len > LIMIT_QUEUE_NAME) {
         return NULL;
     }
-    for (uint32_t i = 0; i < name.len; i++) {
-        hash = (hash ^ name.data[i]) * 16777619u;
-    }
-    return &a->rights[(hash ^ beginning) % AUTH_CACHE];
+    return &a->rights[(fnv_add(FNV_START, name.data, name.len) ^ beginning) % AUTH_CACHE];
 }
 
 uint32_t auth_rights(struct auth *a, struct machine *m, struct slice name,

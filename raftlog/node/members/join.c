@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "proto/fnv.h"
 #include "raftlog/log/identity.h"
 
 #include <stdio.h>
@@ -14,18 +15,6 @@
 #define ANSWER_MEMBER   1u
 #define ANSWER_MAY_DISCARD 2U
 
-static uint64_t hash_bytes(uint64_t h, const void *data, size_t len)
-{
-    const uint8_t *p = data;
-    size_t i;
-
-    for (i = 0; i < len; i++) {
-        h = (h ^ p[i]) *
-            1099511628211ull; /* FNV-1a: equality of configurations, not security */
-    }
-    return h;
-}
-
 /* The same for every order in which the same peers are written down. */
 static uint64_t hash_peers(const struct raftlog_config *config)
 {
@@ -34,9 +23,9 @@ static uint64_t hash_peers(const struct raftlog_config *config)
 
     for (i = 0; i < config->peer_count; i++) {
         const struct raftlog_peer *p = &config->peers[i];
-        uint64_t h = hash_bytes(14695981039346656037ull, &p->node, sizeof p->node);
+        uint64_t h = fnv_add(FNV_START, &p->node, sizeof p->node);
 
-        sum += hash_bytes(h, p->address, strlen(p->address));
+        sum += fnv_add(h, p->address, strlen(p->address));
     }
     return sum;
 }
