@@ -2,6 +2,7 @@
 #include "broker/gateway/call/http_sign.h"
 
 #include "broker/base/audit_line.h"
+#include "broker/gateway/codec/http_date.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -34,21 +35,8 @@ void http_sign_log_failure(const struct call *call, struct slice id)
 
 bool http_sign_time(const char *text, time_t *out)
 {
-    static const char *const formats[] = {"%Y%m%dT%H%M%SZ", "%a, %d %b %Y %H:%M:%S GMT",
-                                          "%a, %d %b %Y %H:%M:%S UTC",
-                                          "%a, %d %b %Y %H:%M:%S %z"};
-
-    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
-        struct tm parts = {0};
-        const char *end = strptime(text, formats[i], &parts);
-        long offset_s = parts.tm_gmtoff; /* timegm clears it */
-
-        if (end != NULL && *end == '\0') {
-            *out = timegm(&parts) - offset_s;
-            return true;
-        }
-    }
-    return false;
+    return http_date_read(text, HTTP_DATE_COMPACT | HTTP_DATE_STANDARD | HTTP_DATE_MAIL,
+                          out);
 }
 
 void http_sign_encode(struct op_buffer *out, const char *text, size_t len, bool slashes)

@@ -1,6 +1,7 @@
 /* answer.c: see answer.h. */
 #include "broker/gateway/push/answer.h"
 
+#include "broker/gateway/codec/http_date.h"
 #include "broker/gateway/push/reason.h"
 
 #include <limits.h>
@@ -69,20 +70,14 @@ void push_answer_read_header(struct push_answer *answer, const char *line, size_
 /* Seconds, or a date in one of the three forms of RFC 9110. 0: it is neither. */
 static int64_t retry_after_ms(const char *text, int64_t now_ms)
 {
-    static const char *const dates[] = {"%a, %d %b %Y %H:%M:%S GMT",
-                                        "%A, %d-%b-%y %H:%M:%S GMT",
-                                        "%a %b %d %H:%M:%S %Y"};
-    bool valid = text[0] != '\0' && text[strspn(text, "0123456789")] == '\0';
-    int64_t seconds = valid ? strtoll(text, NULL, 10) : 0; /* saturates */
+    int64_t seconds;
+    time_t date;
 
-    for (size_t i = 0; !valid && i < sizeof dates / sizeof dates[0]; i++) {
-        struct tm parts = {0};
-        const char *end = strptime(text, dates[i], &parts);
-
-        valid = end != NULL && *end == '\0';
-        seconds = valid ? timegm(&parts) - now_ms / 1000 : 0;
-    }
-    if (!valid) {
+    if (text[0] != '\0' && text[strspn(text, "0123456789")] == '\0') {
+        seconds = strtoll(text, NULL, 10); /* saturates */
+    } else if (http_date_read(text, HTTP_DATE_STANDARD | HTTP_DATE_OBSOLETE, &date)) {
+        seconds = date - now_ms / 1000;
+    } else {
         return 0;
     }
     seconds = seconds < RETRY_AFTER_MIN_S ? RETRY_AFTER_MIN_S : seconds;

@@ -14,6 +14,7 @@
 
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/call/http_sign.h"
+#include "broker/gateway/codec/http_date.h"
 #include "proto/secret.h"
 
 #include <ctype.h>
@@ -107,7 +108,6 @@ static bool read_date(const struct mns_call *c, struct tm *out,
                       struct mns_refusal *refusal)
 {
     const char *text = http_header(c->call.http, date_header(c));
-    const char *end;
     time_t now = time(NULL);
     time_t then;
 
@@ -115,14 +115,12 @@ static bool read_date(const struct mns_call *c, struct tm *out,
         return mns_fault_set(refusal, MNS_FAULT_NO_DATE,
                              "a signed request needs a Date");
     }
-    memset(out, 0, sizeof *out);
-    end = strptime(text, "%a, %d %b %Y %H:%M:%S GMT", out);
-    if (end == NULL || *end != '\0') {
+    if (!http_date_read(text, HTTP_DATE_STANDARD, &then)) {
         return mns_fault_set(refusal, MNS_FAULT_DATE,
                              "the Date must have the form Thu, 24 Dec 2026 14:27:21 "
                              "GMT");
     }
-    then = timegm(out);
+    (void)gmtime_r(&then, out); /* The year has at most four digits. */
     return (then <= now + HTTP_SIGN_SKEW_S && then >= now - HTTP_SIGN_SKEW_S) ||
            mns_fault_set(refusal, MNS_FAULT_TIME,
                          "the request was signed at %.40s: the client's clock is "
