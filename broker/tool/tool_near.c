@@ -1,5 +1,6 @@
 /* tool_near.c: compare a name with those of the queues, the commands or the flags. */
 #include "broker/tool/tool_near.h"
+#include "raftlog/rules/edit_distance.h"
 
 #include <string.h>
 #include <strings.h>
@@ -14,34 +15,9 @@ static unsigned smaller(unsigned a, unsigned b)
     return a < b ? a : b;
 }
 
-/* One row of the table for each letter of a; its columns are the letters of b. */
 unsigned near_distance(const char *a, const char *b, unsigned most)
 {
-    unsigned rows[3][NEAR_NAME];
-    size_t width = strlen(b);
-    size_t height = strlen(a);
-
-    if (width >= NEAR_NAME || height > width + most || width > height + most) {
-        return most + 1;
-    }
-    for (unsigned k = 0; k <= width; k++) {
-        rows[0][k] = k;
-    }
-    for (unsigned i = 1; i <= height; i++) {
-        unsigned *row = rows[i % 3];
-        const unsigned *above = rows[(i + 2) % 3];
-        const unsigned *before = rows[(i + 1) % 3]; /* that one, from i = 2 on */
-
-        row[0] = i;
-        for (size_t k = 1; k <= width; k++) {
-            row[k] = smaller(smaller(above[k], row[k - 1]) + 1,
-                             above[k - 1] + (a[i - 1] != b[k - 1]));
-            if (i > 1 && k > 1 && a[i - 1] == b[k - 2] && a[i - 2] == b[k - 1]) {
-                row[k] = smaller(row[k], before[k - 2] + 1);
-            }
-        }
-    }
-    return smaller(rows[height % 3][width], most + 1);
+    return edit_distance(slice_text(a), slice_text(b), EDIT_SWAP_IS_ONE, most);
 }
 
 /* The nearest name of all queues that this user may see. */

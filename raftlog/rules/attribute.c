@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/pack.h"
+#include "raftlog/rules/edit_distance.h"
 #include "raftlog/rules/retry.h"
 #include "raftlog/rules/refuse.h"
 
@@ -66,35 +67,6 @@ void queue_config_defaults(struct queue_config *c, uint32_t level)
     if (level < 11) {
         c->value[QUEUE_retry_max] = RETRY_MAX_OF_LEVEL_10_MS;
     }
-}
-
-/* Number of single-character edits between two short names, at most `bound` + 1. */
-static unsigned edit_distance(struct slice a, const char *b, unsigned bound)
-{
-    unsigned row[64];
-    size_t b_len = strlen(b);
-
-    if (b_len >= 63 || a.len >= 63) {
-        return bound + 1;
-    }
-    for (size_t j = 0; j <= b_len; j++) {
-        row[j] = (unsigned)j;
-    }
-    for (size_t i = 1; i <= a.len; i++) {
-        unsigned diagonal = row[0];
-
-        row[0] = (unsigned)i;
-        for (size_t j = 1; j <= b_len; j++) {
-            unsigned above = row[j];
-            unsigned best = diagonal + (a.data[i - 1] == (uint8_t)b[j - 1] ? 0u : 1u);
-
-            best = above + 1 < best ? above + 1 : best;
-            best = row[j - 1] + 1 < best ? row[j - 1] + 1 : best;
-            row[j] = best;
-            diagonal = above;
-        }
-    }
-    return row[b_len];
 }
 
 /* Are they one word, but for case and what joins its parts? */
@@ -178,7 +150,8 @@ static int refuse_name(struct slice name, struct arena *arena, struct op_error *
             name.len >= 4 && memmem(known, strlen(known), name.data, name.len) != NULL;
 
         if (guessed != NULL ? strcmp(guessed, known) == 0
- : contains || edit_distance(name, known, 3) <= 3) {
+                            : contains || edit_distance(name, slice_text(known),
+                                                        EDIT_SWAP_IS_TWO, 3) <= 3) {
             int n = snprintf(near + used, sizeof near - used, "%s%s",
                              used != 0 ? ", " : "", known);
 
