@@ -9,6 +9,7 @@
  * else goes wrong is told from OpenSSL's queue of errors. */
 #include "proto/tls_inside.h"
 
+#include "proto/byte_order_mark.h"
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/frame.h"
@@ -343,8 +344,8 @@ static bool has_mark(FILE *file)
     unsigned char at[3] = {0};
 
     return fread(at, 1, sizeof at, file) == sizeof at &&
-           (memcmp(at, "\xef\xbb\xbf", 3) == 0 || memcmp(at, "\xff\xfe", 2) == 0 ||
-            memcmp(at, "\xfe\xff", 2) == 0);
+           (byte_order_mark_utf8_len(at, sizeof at) > 0 ||
+            byte_order_mark_is_utf16(at, sizeof at));
 }
 
 static int refuse_file(char *why, size_t size, const char *what, const char *path,

@@ -89,7 +89,7 @@ char *invisible_to_spaces(char *text)
     return invisible_trim(text);
 }
 
-static bool is_invisible(uint32_t c)
+bool invisible_includes(uint32_t c)
 {
     return c != ' ' && (is_in(spaces, c) || is_in(hidden, c));
 }
@@ -108,7 +108,7 @@ bool invisible_inside(const char *text)
 
     while (*text != '\0') {
         text += character(text, &c);
-        if (c == UINT32_MAX || is_invisible(c)) {
+        if (c == UINT32_MAX || invisible_includes(c)) {
             return true;
         }
     }
@@ -134,7 +134,7 @@ static void escape(FILE *out, const char *text)
 
         if (c == UINT32_MAX) {
             fprintf(out, "\\x%02x", (unsigned char)*text);
-        } else if (is_invisible(c)) {
+        } else if (invisible_includes(c)) {
             print_escape(out, c);
         } else {
             fwrite(text, 1, len, out);

@@ -19,6 +19,9 @@ char *invisible_trim(char *text);
  * place. */
 char *invisible_to_spaces(char *text);
 
+/* Whether this character cannot be told from a plain space, or cannot be seen at all. */
+bool invisible_includes(uint32_t c);
+
 /* Has it a character that cannot be told from a space, or not be seen at all, or bytes
  * that are no UTF-8? A plain space is none of these. */
 bool invisible_inside(const char *text);

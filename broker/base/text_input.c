@@ -1,13 +1,13 @@
 /* text_input.c: see text_input.h. */
 #include "broker/base/text_input.h"
 #include "broker/base/invisible.h"
+#include "proto/byte_order_mark.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define MARK_MAX   4u /* bytes that tell the encoding */
-#define UTF8_MARK  "\xef\xbb\xbf"
+#define MARK_MAX   4u    /* bytes that tell the encoding */
 #define SECRET_MAX 1024u /* longer ones are not looked at */
 
 static const struct mark {
@@ -15,10 +15,10 @@ static const struct mark {
     size_t len;
     const char *why;
 } marks[] = {
-    {"\xff\xfe\0\0", 4, "the text is UTF-32"},
-    {"\0\0\xfe\xff", 4, "the text is UTF-32"},
-    {"\xff\xfe", 2, "the text is UTF-16"},
-    {"\xfe\xff", 2, "the text is UTF-16"},
+    {BYTE_ORDER_MARK_UTF32_LE, 4, "the text is UTF-32"},
+    {BYTE_ORDER_MARK_UTF32_BE, 4, "the text is UTF-32"},
+    {BYTE_ORDER_MARK_UTF16_LE, 2, "the text is UTF-16"},
+    {BYTE_ORDER_MARK_UTF16_BE, 2, "the text is UTF-16"},
 };
 
 #define MARKS (sizeof marks / sizeof marks[0])
@@ -79,8 +79,8 @@ static enum text_next cut(struct text_input *t, const char *data, size_t len,
     while (!t->exact && line->len > 0 && data[line->len - 1] == '\r') {
         line->len--; /* some are converted twice, and end with CR CR LF */
     }
-    while (!t->exact && !t->mark_is_text && line->len >= 3 &&
-           memcmp(line->at, UTF8_MARK, 3) == 0) {
+    while (!t->exact && !t->mark_is_text &&
+           byte_order_mark_utf8_len(line->at, line->len) > 0) {
         line->at += 3;
         line->len -= 3;
     }
@@ -152,7 +152,7 @@ const char *text_secret_doubt(const char *secret)
     size_t len = strlen(secret);
     char copy[SECRET_MAX];
 
-    if (strncmp(secret, UTF8_MARK, 3) == 0) {
+    if (byte_order_mark_utf8_len(secret, len) > 0) {
         return "it begins with a byte order mark";
     }
     if (len >= 2 && (secret[0] == '"' || secret[0] == '\'') &&

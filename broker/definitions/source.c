@@ -5,6 +5,7 @@
  * of the text here. */
 #include "broker/definitions/source.h"
 
+#include "broker/base/invisible.h"
 #include "broker/base/text_input.h"
 #include "broker/message/json_count.h"
 #include "broker/message/json_memory.h"
@@ -65,8 +66,7 @@ static const char *slip_at(const char *at)
     if ((c >= 0x2018 && c <= 0x201f) || c == 0xab || c == 0xbb) {
         return "curly quotes: use straight double quotes (\")";
     }
-    if (c == 0xa0 || (c >= 0x2000 && c <= 0x200f) || c == 0x202f || c == 0x2060 ||
-        c == 0x3000 || c == 0xfeff) {
+    if (c > 0x7f && invisible_includes(c)) {
         return "a no-break space or an invisible character: use a plain space";
     }
     return NULL;

@@ -10,6 +10,7 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
+#include "proto/byte_order_mark.h"
 #include "proto/bytes.h"
 #include "proto/encoding.h"
 #include "proto/secret.h"
@@ -161,8 +162,7 @@ static int read_entry(struct import *im, const json_t *message,
 /* An editor may add a byte order mark or change the ends of lines, and the hash must not change. */
 static struct slice trim(const char *line, size_t len)
 {
-    static const char mark[] = "\xef\xbb\xbf";
-    const size_t start = strncmp(line, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
+    const size_t start = byte_order_mark_utf8_len(line, len);
 
     while (len > start && isspace((unsigned char)line[len - 1])) {
         len--;

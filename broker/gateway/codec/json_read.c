@@ -8,11 +8,10 @@
 
 #include "broker/gateway/codec/json_write.h"
 #include "broker/message/text.h"
+#include "proto/byte_order_mark.h"
 #include "proto/encoding.h"
 
 #include <stdio.h>
-
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 /* A placeholder has this length, and every other string value of an outline is shorter. So a
  * client cannot forge one. */
@@ -219,9 +218,9 @@ static json_t *read_by_outline(struct slice text, size_t flags)
 
 json_t *json_read(struct slice text, size_t flags, json_error_t *error)
 {
-    const size_t mark = sizeof BYTE_ORDER_MARK - 1;
+    const size_t mark = byte_order_mark_utf8_len(text.data, text.len);
 
-    if (text.len >= mark && memcmp(text.data, BYTE_ORDER_MARK, mark) == 0) {
+    if (mark > 0) {
         text = rest_of(text, mark);
     }
     if (!json_count_exceeds(text, JSON_VALUES_MAX)) {

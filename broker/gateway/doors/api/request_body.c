@@ -3,6 +3,7 @@
 #include "broker/gateway/doors/api/request_body.h"
 
 #include "broker/gateway/codec/json_read.h"
+#include "proto/byte_order_mark.h"
 #include "proto/encoding.h"
 
 #define FLAGS       (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL)
@@ -86,12 +87,6 @@ static bool repair_reasons(struct slice text, struct op_buffer *out)
     return repaired && !out->failed;
 }
 
-static bool is_utf16(struct slice body)
-{
-    return body.len >= 2 && (memcmp(body.data, "\xff\xfe", 2) == 0 ||
-                             memcmp(body.data, "\xfe\xff", 2) == 0);
-}
-
 json_t *api_parse_body(struct slice body, struct arena *arena, struct op_error *error)
 {
     struct op_buffer repaired = {0};
@@ -106,7 +101,7 @@ json_t *api_parse_body(struct slice body, struct arena *arena, struct op_error *
     if (json != NULL) {
         return json;
     }
-    if (is_utf16(body)) {
+    if (byte_order_mark_is_utf16(body.data, body.len)) {
         message = "the body is UTF-16: save it as UTF-8";
     } else if (where.line < 0) {
         message = arena_print(arena, "the body cannot be read: %s", where.text);
