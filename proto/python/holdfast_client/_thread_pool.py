@@ -162,7 +162,10 @@ class ThreadPool(Executor):
         self._idents.discard(threading.get_ident())
 
     def _run_queued(self, number: int) -> bool:
-        """Run jobs until none is queued. Returns False if this thread has lost its slot."""
+        """Run jobs until none is queued. Returns False if this thread has lost its slot.
+
+        A greenlet runs one job for each wake-up. Those come through gevent's hub, so other greenlets get their turn.
+        """
         mailbox, gathers_until = self.io.mailbox, time.monotonic() + GATHER_TIME
         while True:
             try:
@@ -175,9 +178,9 @@ class ThreadPool(Executor):
             self.worker.will_return(job, outcome)
             keeps_slot = self._busy.pop(job, None) is not None
             mailbox.put(partial(self._returned, job, outcome))
-            if not keeps_slot:
-                return False
-            has_spare = self._gathers and self._calls and self._sleeping
+            if not keeps_slot or not self._gathers:
+                return keeps_slot
+            has_spare = self._calls and self._sleeping
             if not has_spare or time.monotonic() > gathers_until:
                 mailbox.wake()
 

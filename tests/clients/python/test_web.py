@@ -111,6 +111,26 @@ with jobs.worker(handle, concurrency=3, filter="none"):
     assert "Traceback" not in program.log
 
 
+def test_a_backlog_of_handlers_that_compute_lets_other_greenlets_run(jobs, run):
+    """Each handler keeps the thread until the engine has queued another job."""
+    jobs.send_batch(["x"] * 20)
+    source = """
+import gevent
+events, pause = [], monkey.get_original("time", "sleep")
+def handle(_):
+    events.append("job")
+    gevent.spawn(events.append, "other")
+    while not worker._executor._queued and events.count("job") < 20:
+        pause(0.001)
+with jobs.worker(handle, concurrency=1, ahead=2) as worker:
+    while events.count("job") < 20:
+        gevent.sleep(0.01)
+print(events.index("other"))
+"""
+    (jobs_before,) = run(source, prelude=ORDERS["patch first"], python=PYTHON).ends()
+    assert int(jobs_before) <= 3
+
+
 def test_tls_and_a_login_under_gevent(tmp_path, monkeypatch, run):
     with cluster(tmp_path, monkeypatch):
         for prelude in ORDERS.values():
