@@ -15,6 +15,7 @@
 
 #include "proto/op.h"
 
+#define MERGED_LEVEL 11U
 /* The most requests that a leader merges. A receive can read a body of 4 MiB, so there are fewer of
  * those in one step. */
 #define MERGED_REQUESTS_MAX  32U

@@ -18,6 +18,7 @@
 #include "proto/check.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/cost/cost.h"
+#include "raftlog/machine/merged.h"
 #include "raftlog/machine/state.h"
 #include "tests/bench/cost/burst.h"
 
@@ -44,8 +45,9 @@
 #define SAMPLE_INTERVAL_US 500
 
 static const struct scenario *const subjects[] = {
-    queue_scenarios, send_scenarios,  lease_scenarios,  change_scenarios,
-    topic_scenarios, timer_scenarios, access_scenarios, job_scenarios};
+    queue_scenarios,  send_scenarios,  lease_scenarios,
+    change_scenarios, topic_scenarios, timer_scenarios,
+    access_scenarios, job_scenarios,   merged_scenarios};
 
 #define SUBJECTS (sizeof subjects / sizeof subjects[0])
 
@@ -131,7 +133,7 @@ static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply
     struct measurement *out = ctx;
     const struct cost cost = spent_since(&out->before);
 
-    if (command == 0) {
+    if (command == 0 && out->first_status == HF_OK) {
         out->first_status = reply->error.status;
     }
     out->before = cost_total(scene.rig.machine);
@@ -361,6 +363,7 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < SUBJECTS; i++) {
         for (const struct scenario *s = subjects[i]; s->name != NULL; s++) {
             if ((!at_limits || s->entries > 0) &&
+                (subjects[i] != merged_scenarios || level >= MERGED_LEVEL) &&
                 is_selected(s, argv + first_word, argc - first_word)) {
                 passed = run(s, level, bursts) && passed;
             }

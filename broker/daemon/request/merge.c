@@ -16,7 +16,6 @@
 
 #include <stdlib.h>
 
-#define MERGE_LEVEL 11U
 /* No step of an entry ends within a merged command, so it touches few records. */
 #define GROUP_RECORDS_MAX (3U * MERGED_REQUESTS_MAX)
 #define SPARE_GROUPS_MAX  64U
@@ -365,6 +364,7 @@ void dispatch_end_round(struct dispatch *d)
     while (!STAILQ_EMPTY(&m->rejected)) {
         struct merge_group *g = STAILQ_FIRST(&m->rejected);
 
+        CHECK(g->rejection != HF_OK);
         STAILQ_REMOVE_HEAD(&m->rejected, link);
         group_on_outcome(g, g->rejection, NULL);
     }
@@ -379,7 +379,8 @@ int merge_propose_alone(struct dispatch *d, const struct command *command,
 
 bool merge_is_possible(const struct dispatch *d)
 {
-    return d->merge.rounds > 0 && machine_level(raftlog_machine(d->log)) >= MERGE_LEVEL;
+    return d->merge.rounds > 0 &&
+           machine_level(raftlog_machine(d->log)) >= MERGED_LEVEL;
 }
 
 int merge_propose(struct dispatch *d, const struct command *command,

@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/level.h"
+#include "raftlog/machine/merged.h"
 #include "raftlog/node/recovery/seed.h"
 #include "raftlog/node/statedir.h"
 #include "tests/lib/cluster.h"
@@ -31,7 +32,7 @@ static struct {
     struct image images[NODES + 1];
     struct cluster *cluster;
     struct caller caller;
-    struct op_request requests[LIMIT_ENTRY_COMMANDS];
+    struct op_request requests[LIMIT_ENTRY_RECORDS];
     uint32_t count;
     int expected_status;
     pthread_barrier_t start;
@@ -57,6 +58,20 @@ static void call(struct op_request *request)
     answer_done(&a);
 }
 
+/* A client sends the requests of a merged command one by one. */
+static void add_requests(struct op_request request)
+{
+    const uint32_t count = merged_count(&request);
+
+    CHECK(burst.count + count <= LIMIT_ENTRY_RECORDS);
+    merged_first(&request);
+    burst.requests[burst.count++] = request;
+    for (uint32_t i = 1; i < count; i++) {
+        merged_next(&request);
+        burst.requests[burst.count++] = request;
+    }
+}
+
 /* The entry's other commands are those that the leader proposes by itself. */
 static void decode_requests(void)
 {
@@ -66,18 +81,19 @@ static void decode_requests(void)
     CHECK(entry_open(slice_of(scene.entry.buffer.data, scene.entry.buffer.len),
                      &reader) == HF_OK);
     while (reader.count > 0) {
-        struct op_request *request = &burst.requests[burst.count];
+        struct op_request request;
         struct op_error error = {0};
         struct command command;
 
         CHECK(entry_next(&reader, &command) == HF_OK);
         if (op_name(command.type) != NULL) {
-            CHECK(op_decode_fields(command.body, command.type, &scene.arena, request,
+            CHECK(op_decode_fields(command.body, command.type, &scene.arena, &request,
                                    &error) == HF_OK);
-            request->op = command.type;
+            request.op = command.type;
             /* Only the leader may shorten a history, and does so on these disks. */
-            burst.count +=
-                request->op != OP_TOPIC_HISTORY || !request->topic_history.before.set;
+            if (request.op != OP_TOPIC_HISTORY || !request.topic_history.before.set) {
+                add_requests(request);
+            }
         }
     }
 }
@@ -150,7 +166,7 @@ static void limit_resources(int node)
 static void *send_all(void *connection)
 {
     const uint32_t count = burst.count;
-    uint64_t ids[LIMIT_ENTRY_COMMANDS];
+    uint64_t ids[LIMIT_ENTRY_RECORDS];
     struct answer a = {0};
 
     (void)pthread_barrier_wait(&burst.start);

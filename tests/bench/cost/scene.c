@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/pack.h"
+#include "raftlog/machine/merged.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,11 +68,14 @@ void scene_add(const struct op_request *request)
                            &decoded, &error);
     must_succeed(&error, request->op);
     decoded.op = request->op;
+    const uint32_t requests = merged_count(&decoded);
+
+    merged_first(&decoded);
     if (scene.entry.count == 0) {
         scene.worst = worst_case_of_request(&decoded);
     }
     scene_add_command((uint8_t)request->op, slice_of(fields.data, fields.len),
-                      machine_records(scene.rig.machine, &decoded));
+                      requests * machine_records(scene.rig.machine, &decoded));
     op_buffer_done(&fields);
 }
 

@@ -24,7 +24,7 @@ struct scenario {
 /* Each list ends with a row without a name. */
 extern const struct scenario queue_scenarios[], send_scenarios[], lease_scenarios[],
     change_scenarios[], topic_scenarios[], timer_scenarios[], access_scenarios[],
-    job_scenarios[];
+    job_scenarios[], merged_scenarios[];
 
 struct scene {
     struct rig rig;
@@ -33,7 +33,7 @@ struct scene {
     uint32_t records;      /* The sum of the weights in the entry. */
     uint32_t last_records; /* Of the last command. */
     size_t last_bytes;
-    struct cost worst; /* The declared worst case of the first command. */
+    struct cost worst; /* The declared worst case of the first request. */
     bool is_full;
     uint32_t serial; /* Makes keys, groups and dedup ids differ. */
 };
@@ -49,7 +49,7 @@ extern struct scene scene;
 void scene_open(uint32_t level);
 /* Whether the leader would add another command like the last one to the entry. */
 bool scene_has_room(void);
-/* Adds the command if the leader would. */
+/* Adds the command if the leader would. It may be a merged one (merged.h). */
 void scene_add(const struct op_request *request);
 void scene_add_command(uint8_t type, struct slice body, uint32_t records);
 void scene_add_fire_numbers(const uint32_t *numbers, uint32_t count);
