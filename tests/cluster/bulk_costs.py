@@ -7,11 +7,13 @@ HOLDFAST_LONG=1 uses ten times as many jobs and queues.
 """
 
 import json
+import math
 import os
 import re
 import subprocess
 import sys
 import unittest
+from collections import Counter
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
@@ -22,6 +24,7 @@ BATCH = 250
 JOBS = 20_000 * SCALE
 QUEUES = 1000 * SCALE
 RARE = (JOBS // 3, JOBS - 2)  # The numbers of the jobs with the tag `rare`.
+PAGE = 256  # `apply` and `export` list queues and topics in pages of this size.
 LONG_ERROR = "no route to host\n" + "x" * 900
 
 
@@ -30,8 +33,13 @@ def setUpModule():
     start_cluster("--nodes", "1")
 
 
+def requests_by_operation():
+    found = re.findall(r'^holdfast_request_seconds_count\{op="(\w+)"\} (\d+)$', node_metrics(), re.M)
+    return Counter({operation: int(count) for operation, count in found})
+
+
 def requests():
-    return sum(map(int, re.findall(r"^holdfast_request_seconds_count\S* (\d+)$", node_metrics(), re.M)))
+    return requests_by_operation().total()
 
 
 def measured(*words):
@@ -210,22 +218,29 @@ class Definitions(unittest.TestCase):
         Path("file.json").write_text(json.dumps({"queues": queues, "recurring": [rule]}))
         output, entries, _ = measured("apply", "file.json")
         self.assertTrue(output.endswith(f"{QUEUES + 1} created, 0 updated, 0 deleted.\n"))
-        self.assertLess(entries, QUEUES / 4)
+        self.assertLess(entries, min(QUEUES / 4, 1000))
 
         output, _, asked = measured("export", "shop/")
         exported = json.loads(output)
         self.assertEqual(len(exported["queues"]), QUEUES)
         self.assertEqual([one["key"] for one in exported["recurring"]], ["report"])
-        self.assertLess(asked, QUEUES / 25)
+        self.assertLess(asked, min(QUEUES / 25, 200))
 
     def test_topics_beside_a_file_take_no_requests(self):
         Path("topics.json").write_text(json.dumps({"topics": [{"name": f"news/{number}"} for number in range(200)]}))
         cli("apply", "topics.json")
         Path("one.json").write_text(json.dumps({"prefix": "one/", "topics": [{"name": "one/topic"}]}))
+        # Both commands list all queues and topics of the cluster, including those of the other tests.
+        pages = {kind: math.ceil(len(rows(kind, "list")) / PAGE) for kind in ("queue", "topic")}
         for words in ("apply", "one.json"), ("export", "one/"):
-            output, _, asked = measured(*words)
-            self.assertIn("one/topic", output)
-            self.assertLess(asked, 100)
+            before = requests_by_operation()
+            self.assertIn("one/topic", measured(*words)[0])
+            asked = requests_by_operation() - before
+            del asked["PUSH_LIST"], asked["PUSH_REPORT"]  # The gateway sends these periodically.
+            self.assertLessEqual(asked.pop("QUEUE_LIST"), max(pages["queue"], 1))
+            self.assertLessEqual(asked.pop("TOPIC_LIST"), pages["topic"])
+            self.assertLessEqual(asked["TOPIC_SHOW"], 1)
+            self.assertLessEqual(asked.total(), 10, asked)
 
 
 if __name__ == "__main__":
