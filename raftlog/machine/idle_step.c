@@ -5,6 +5,8 @@
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/machine/purge.h"
 
+#include <sys/param.h>
+
 static bool answer(struct machine *m, const struct op_request *request,
                    struct arena *arena, struct op_reply *reply)
 {
@@ -29,14 +31,32 @@ static bool answer(struct machine *m, const struct op_request *request,
 }
 
 bool machine_answer_step(struct machine *m, const struct op_request *request,
-                         struct arena *arena, struct op_reply *reply)
+                         int64_t now_ms, struct arena *arena, struct op_reply *reply)
 {
+    const int64_t applied_ms = m->now_ms;
+
     if (machine_check(m, request, &(struct op_error){0}) != HF_OK) {
         return false;
     }
     const struct activity_scope scope = activity_begin(m, request);
+
+    /* The step shares its code with the command, which takes the time from here. On an idle cluster,
+     * the last entry can be a minute old. */
+    m->now_ms = MAX(now_ms, applied_ms);
     const bool is_answered = answer(m, request, arena, reply);
 
+    m->now_ms = applied_ms;
     activity_end(m, &scope);
     return is_answered;
+}
+
+struct slice machine_cursor_origin(enum op_code op, struct slice cursor)
+{
+    const uint32_t bytes =
+        op == OP_QUEUE_PURGE || op == OP_QUEUE_PURGE_GROUP   ? PURGE_ORIGIN_BYTES
+        : op == OP_FAILED_DELETE || op == OP_RETRYING_CHANGE ? FAILED_ORIGIN_BYTES
+                                                             : 0;
+
+    return bytes > 0 && cursor.len > bytes ? slice_of(cursor.data + 1, bytes)
+                                           : (struct slice){0};
 }

@@ -276,9 +276,14 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
                   struct arena *arena, struct op_reply *reply);
 
 /* Answer a step of a selection or of a dry run without the log, if it would change nothing. False:
- * the request must be proposed. That includes one that its check rejects. */
-bool machine_answer_step(struct machine *m, const struct op_request *request,
+ * the request must be proposed. That includes one that its check rejects. The step sees the time
+ * `now_ms`, as its command would. */
+bool machine_answer_step(struct machine *m, const struct op_request *request, int64_t now_ms,
                          struct arena *arena, struct op_reply *reply);
+
+/* The part of a step's cursor that tells when its selection began, and so is the same in all its
+ * steps. It is absent unless `op` is a purge or can delete failed messages, and the cursor is long enough. */
+struct slice machine_cursor_origin(enum op_code op, struct slice cursor);
 
 /* One function for each of them. */
 void machine_queue_show(struct machine *m, const struct op_queue_show *op,

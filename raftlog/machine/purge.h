@@ -39,6 +39,8 @@ void purge_group_ranges(struct machine *m, const struct queue *q,
                         const struct op_queue_purge_group *op, struct place_ranges *out);
 
 #define PURGE_CURSOR_BYTES 41u
+/* These bytes follow the phase in a cursor, and no step changes them. */
+#define PURGE_ORIGIN_BYTES 16u
 
 /* What a purge with `history` takes. Its cursor holds this in place of a phase. */
 enum purge_history { PURGE_JOBS_AND_BUNDLES, PURGE_BUNDLES, PURGE_JOBS };

@@ -23,6 +23,8 @@ from support import BUILD, PATIENCE, api, local_cluster, node_metrics, until
 LONG = "HOLDFAST_LONG" in os.environ
 SEED = int(os.environ.get("SEED", 1))
 KEPT = ("body", "attributes", "keys", "tag", "group", "priority")
+SPARSE = 7500
+RARE = (5, 2700, 5400)  # Among SPARSE messages, whole steps of a selection pass between these.
 
 
 def send(queue: str, bodies: object, flags: str = "") -> None:
@@ -35,6 +37,18 @@ def messages(queue: str, state: str) -> list[dict]:
 
 def content(found: list[dict], *more: str) -> list[dict]:
     return [{key: message.get(key) for key in KEPT + more} for message in found]
+
+
+def fill_sparsely(queue: str, kind: str) -> None:
+    """Create a queue of messages that are settled in this way. Those in RARE have the tag and the group `rare`."""
+    tool(f"queue create {queue} group_order=none")
+    delay = {"delay": 3600_000} if kind == "fail" else {}
+    for first in range(0, SPARSE, 250):
+        names = ["rare" if number in RARE else f"usual{number}" for number in range(first, first + 250)]
+        api("send", queue=queue, entries=[{"body": "x", "tag": name[:5], "group": name} for name in names])
+        taken = api("receive", queues=[queue], max=250)["messages"]
+        assert len(taken) == 250, len(taken)
+        api("settle", queue=queue, kind=kind, entries=[{"receipt": m["receipt"], **delay} for m in taken])
 
 
 def last_entry(queue: str) -> int:
@@ -164,6 +178,32 @@ class Recover(Site):
         archiver.catch_up()
         (about,) = rows(f"archive recover archive --entry {last_entry('q')}")
         self.assertEqual((about["messages"], about["unfinished"]), (4500, False))
+
+    def test_a_selection_whose_idle_steps_were_not_logged_returns_whole(self):
+        archiver = self.begin()
+        for queue, kind, command in (
+            ("a", "park", "queue purge a --tag rare"),
+            ("b", "park", "queue purge b --group rare"),
+            ("c", "park", "failed delete c --tag rare"),
+            ("d", "fail", "failed delete d --tag rare --retrying"),
+        ):
+            with self.subTest(command):
+                fill_sparsely(queue, kind)
+                tool(command)
+                archiver.catch_up()
+                (about,) = rows(f"archive recover archive --entry {last_entry(queue)}")
+                self.assertEqual((about["messages"], about["unfinished"]), (len(RARE), False))
+
+    def test_the_undo_of_an_interrupted_selection_leaves_out_the_later_ones(self):
+        archiver = self.begin()
+        fill_sparsely("q", "park")
+        self.assertEqual(api("failed-delete", queue="q", tag="rare")["count"], 1)
+        tool("failed delete q --tag rare")
+        tool("failed delete q --tag usual")
+        archiver.catch_up()
+        undos = [f"archive recover archive --entry {event['entry']}" for event in rows("archive events archive")]
+        found = [(about["messages"], about["unfinished"]) for undo in undos for about in rows(undo)]
+        self.assertEqual(found, [(1, True), (len(RARE) - 1, False), (SPARSE - len(RARE), False)])
 
     def test_killed_repeated_and_concurrent_runs_store_each_message_once_and_in_order(self):
         count, draw = 100_000 if LONG else 6_000, random.Random(SEED)

@@ -6,6 +6,10 @@
  * from each to the next, until the last one or until its client gave up. A client that lost an answer
  * repeats the step, which then removes further messages and gives another cursor.
  *
+ * Most steps that remove nothing are not in the log (request/selection.c), so the cursors have gaps.
+ * A step therefore also belongs to the purge if it has the same fields, and its cursor has the same
+ * origin. If a later purge begins with both of these, all further steps count as its own.
+ *
  * Without an entry, the plan has all that a queue held at a time. */
 #include "broker/archive/plan.h"
 #include "broker/daemon/archive/command.h"
@@ -13,6 +17,7 @@
 #include "broker/daemon/archive/scratch.h"
 #include "broker/daemon/archive/removed.h"
 #include "broker/daemon/archive/surroundings.h"
+#include "proto/crc32c.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -47,7 +52,14 @@ struct extraction {
     int status;
     /* Marks the commands of that entry whose removals are collected. */
     bool chosen[LIMIT_ENTRY_COMMANDS + 1];
-    bool any_chosen;
+    /* Marks those that begin another purge with the same fields. */
+    bool twins[LIMIT_ENTRY_COMMANDS];
+    /* The result of hash_fields for each chosen command. */
+    uint32_t hashes[LIMIT_ENTRY_COMMANDS];
+    bool any_marked;
+    enum op_code op;
+    uint32_t hash;    /* Of the step that has returned `next`. */
+    bool is_replaced; /* A twin with the same origin has begun. */
     /* The cursor that the purge's next step will carry. Empty if the purge is complete. */
     struct cursor next;
     /* The cursor that the latest step carried, by which a repeat of that step is recognized. */
@@ -138,19 +150,66 @@ static bool cursor_is(const struct cursor *kept, struct slice cursor)
     return kept->len > 0 && slice_equal(cursor, slice_of(kept->bytes, kept->len));
 }
 
+/* A hash of the operation and of all fields but the cursor. */
+static uint32_t hash_fields(struct extraction *x, struct op_request request)
+{
+    struct op_buffer fields = {0};
+    uint32_t hash;
+
+    if (request.op == OP_QUEUE_PURGE) {
+        request.queue_purge.cursor = (struct slice){0};
+    } else if (request.op == OP_QUEUE_PURGE_GROUP) {
+        request.queue_purge_group.cursor = (struct slice){0};
+    } else if (request.op == OP_FAILED_DELETE) {
+        request.failed_delete.cursor = (struct slice){0};
+    } else if (request.op == OP_RETRYING_CHANGE) {
+        request.retrying_change.cursor = (struct slice){0};
+    }
+    if (op_encode_fields(&request, &fields) != HF_OK) {
+        x->status =
+            archive_fail(&x->job->error, HF_E_MEMORY_LOW,
+                         "there is not enough memory: free some, and try again");
+    }
+    hash = crc32c(request.op, fields.data, fields.len);
+    op_buffer_done(&fields);
+    return hash;
+}
+
+static bool has_same_origin(const struct extraction *x, struct slice cursor)
+{
+    const struct slice origin = machine_cursor_origin(x->op, cursor);
+
+    return origin.len > 0 &&
+           slice_equal(origin, machine_cursor_origin(
+                                   x->op, slice_of(x->next.bytes, x->next.len)));
+}
+
+static bool is_further_step(const struct extraction *x, struct slice cursor,
+                            uint32_t hash)
+{
+    return cursor_is(&x->next, cursor) || cursor_is(&x->repeated, cursor) ||
+           (hash == x->hash && has_same_origin(x, cursor));
+}
+
 static void choose(void *ctx, const struct replay_command *c)
 {
     struct extraction *x = ctx;
     const struct event e = event_of(&c->request);
-    bool wanted = e.cursor.data != NULL ? cursor_is(&x->next, e.cursor) ||
-                                              cursor_is(&x->repeated, e.cursor)
-                                        : c->entry == x->job->entry;
 
-    if (wanted && e.kind == x->kind && c->number < LIMIT_ENTRY_COMMANDS &&
-        slice_equal(e.name, slice_text(x->queue))) {
-        x->chosen[c->number] = x->any_chosen = true;
+    if (e.kind != x->kind || c->number >= LIMIT_ENTRY_COMMANDS ||
+        !slice_equal(e.name, slice_text(x->queue))) {
+        return;
+    }
+    const uint32_t hash = hash_fields(x, c->request);
+
+    if (e.cursor.data != NULL ? is_further_step(x, e.cursor, hash)
+                              : c->entry == x->job->entry) {
+        x->chosen[c->number] = x->any_marked = true;
+        x->hashes[c->number] = hash;
         x->step_ms = c->time_ms;
         cursor_keep(&x->repeated, e.cursor);
+    } else if (e.cursor.data == NULL && hash == x->hash) {
+        x->twins[c->number] = x->any_marked = true;
     }
 }
 
@@ -198,11 +257,15 @@ static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply
     if (command < LIMIT_ENTRY_COMMANDS && x->chosen[command]) {
         if (x->record->index != x->job->entry || x->next.len == 0) {
             cursor_keep(&x->next, cursor_of(x, reply));
+            x->op = reply->op;
+            x->hash = x->hashes[command];
         }
         if (x->kind >= EVENT_FAILED || reply->error.status != HF_OK) {
             removed_confirm(&x->removed, x->confirmed,
                             reply->error.status == HF_OK ? x->machine : NULL);
         }
+    } else if (command < LIMIT_ENTRY_COMMANDS && x->twins[command]) {
+        x->is_replaced |= has_same_origin(x, cursor_of(x, reply));
     }
     observe(x, command + 1);
 }
@@ -217,17 +280,18 @@ static int visit_step(void *ctx, const struct archive_record *record)
         return HF_OK;
     }
     memset(x->chosen, 0, sizeof x->chosen);
-    x->any_chosen = false;
+    memset(x->twins, 0, sizeof x->twins);
+    x->any_marked = false;
     x->record = record;
     rc = replay_filter_visit(&filter, record);
     observe(x, 0);
     rc = rc == HF_OK
-             ? replay_entry(x->machine, record, x->any_chosen ? on_outcome : NULL, x,
+             ? replay_entry(x->machine, record, x->any_marked ? on_outcome : NULL, x,
                             &x->job->error)
              : rc;
     rc = rc == HF_OK ? x->status : rc;
     return rc == HF_OK &&
-                   (x->next.len == 0 ||
+                   (x->next.len == 0 || x->is_replaced ||
                     machine_cluster_ms(x->machine) - x->step_ms > STEP_PATIENCE_MS)
                ? ARCHIVE_STOP
                : rc;
@@ -241,7 +305,8 @@ static int follow_steps(struct extraction *x)
                                 &job->error);
 
     machine_observe_purges(x->machine, NULL, NULL);
-    if (rc == HF_OK && x->next.len != 0 && route->log_end == job->catalog.log_count &&
+    if (rc == HF_OK && x->next.len != 0 && !x->is_replaced &&
+        route->log_end == job->catalog.log_count &&
         route->to_ms + date_offset_ms(x->machine) - x->step_ms < STEP_RECENT_MS) {
         return archive_fail(&job->error, HF_E_UNAVAILABLE,
                             "the purge may still be running at the end of the archive: "

@@ -87,6 +87,8 @@ struct dispatch_session {
                            takes no more requests from it meanwhile: what they bring may
                            be large */
     int64_t paused_ms; /* the millisecond of dispatch_session_pauses; 0 = none */
+    /* From then on, it logs the next idle step of a deletion (selection.c); 0 = not set. */
+    uint64_t deletion_log_due_ns;
     struct request *requests;
     struct share_account account;
     struct auth auth;     /* who it is */

@@ -7,10 +7,15 @@
  * therefore left alone.
  *
  * The first step of a change is always logged, because it must follow the earlier requests of its
- * connection. */
+ * connection. `archive recover` finds a deletion by its logged steps (archive/extract.c). It must see
+ * that the deletion is still running, and that it has ended. So a deletion also logs its last step,
+ * and one step every few seconds. */
 #include "broker/daemon/request/dispatch_inside.h"
 
 #include <stdlib.h>
+
+/* This is less than STEP_RECENT_MS of archive/extract.c. */
+#define DELETION_SILENCE_NS UINT64_C(3000000000)
 
 bool selection_may_be_idle(const struct op_request *request)
 {
@@ -37,6 +42,30 @@ bool selection_may_be_idle(const struct op_request *request)
     }
 }
 
+/* Whether the archive needs this idle step, whose response would be `reply`. */
+static bool archive_needs_step(struct dispatch_session *s,
+                               const struct op_request *request,
+                               const struct op_reply *reply, uint64_t start_ns)
+{
+    const bool is_purge =
+        request->op == OP_QUEUE_PURGE || request->op == OP_QUEUE_PURGE_GROUP;
+
+    if (!is_purge && request->op != OP_FAILED_DELETE &&
+        (request->op != OP_RETRYING_CHANGE ||
+         request->retrying_change.kind != RETRYING_DELETE)) {
+        return false;
+    }
+    if (s->deletion_log_due_ns == 0) {
+        s->deletion_log_due_ns = start_ns + DELETION_SILENCE_NS;
+    }
+    if ((is_purge ? reply->count.more : reply->failed.cursor.len > 0) &&
+        start_ns < s->deletion_log_due_ns) {
+        return false;
+    }
+    s->deletion_log_due_ns = 0;
+    return true;
+}
+
 static void propose_step(struct dispatch *d, struct dispatch_session *s,
                          struct op_request request, struct slice fields,
                          uint64_t start_ns)
@@ -57,12 +86,14 @@ void selection_step(struct dispatch *d, struct dispatch_session *s,
 {
     struct op_reply reply = reply_begin(d, request->id, request->op);
 
-    if (!machine_answer_step(raftlog_machine(d->log), request, &d->arena, &reply)) {
+    if (!machine_answer_step(raftlog_machine(d->log), request, reply.stamp.cluster_ms,
+                             &d->arena, &reply) ||
+        archive_needs_step(s, request, &reply, start_ns)) {
         propose_step(d, s, *request, fields, start_ns);
         return;
     }
     if (reply.error.status == HF_OK) {
-        free(d->audit); /* The audit log has only the steps that change something. */
+        free(d->audit); /* The audit log has only the logged steps. */
         d->audit = NULL;
     } else {
         reply_refuse(d, &reply, reply.error.status);

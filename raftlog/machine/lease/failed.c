@@ -17,7 +17,7 @@
 
 #include <sys/param.h>
 
-#define CURSOR_HEAD     13u
+#define CURSOR_HEAD     (1U + FAILED_ORIGIN_BYTES)
 #define BYTES_PER_VISIT 512u
 #define CRASH_NAME      "lease_expired: the job crashed its worker"
 

@@ -27,6 +27,9 @@
 /* A selection by key follows the index of keys. */
 #define LEVEL_FAILED_BY_KEY 11U
 
+/* These bytes follow the phase in a cursor, and no step changes them. */
+#define FAILED_ORIGIN_BYTES 12U
+
 struct failed {
     /* The queue in which the message is now: the queue itself, or its dead-letter queue. */
     struct queue *holder;

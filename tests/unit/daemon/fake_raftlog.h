@@ -76,6 +76,7 @@ static struct {
     uint8_t last_attempt;    /* its last byte */
     bool attempt_took[256];  /* Which attempts took messages, by their last byte. */
     int settle_status;       /* The next settle fails as a whole with this status. */
+    uint32_t idle_steps;     /* A selection has this many steps left, and all are idle. */
     bool filters_match_nothing;
     uint32_t take_max; /* messages that a receive finds together; 0 = all */
     uint32_t sweeps;   /* receives to come that only clear what was purged */
@@ -942,10 +943,22 @@ bool machine_grant_dependents_step(struct machine *m, const struct op_grant_depe
 }
 
 bool machine_answer_step(struct machine *m, const struct op_request *request,
-                         struct arena *arena, struct op_reply *reply)
+                         int64_t now_ms, struct arena *arena, struct op_reply *reply)
 {
-    (void)m, (void)request, (void)arena, (void)reply;
-    return false;
+    const struct slice cursor = slice_text("next");
+
+    (void)m, (void)now_ms, (void)arena;
+    if (fake.idle_steps == 0) {
+        return false;
+    }
+    const bool more = --fake.idle_steps > 0;
+
+    if (request->op == OP_QUEUE_PURGE || request->op == OP_QUEUE_PURGE_GROUP) {
+        reply->count.more = more;
+    } else if (more) {
+        reply->failed.cursor = cursor;
+    }
+    return true;
 }
 
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,

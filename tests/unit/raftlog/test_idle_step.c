@@ -34,8 +34,11 @@ static bool answer(struct rig *r, const struct op_request *request,
     const uint64_t writes = store_writes_total(machine_store(r->machine));
 
     *reply = (struct op_reply){0};
-    const bool is_answered = machine_answer_step(r->machine, request, &r->arena, reply);
+    const int64_t applied_ms = machine_cluster_ms(r->machine);
+    const bool is_answered =
+        machine_answer_step(r->machine, request, r->now_ms, &r->arena, reply);
 
+    assert_int_equal(machine_cluster_ms(r->machine), applied_ms);
     assert_int_equal(store_writes_total(machine_store(r->machine)), writes);
     return is_answered;
 }
@@ -89,7 +92,7 @@ static void so_is_a_purge_by_tag(void **state)
     purge_rare(*state, &purge, &purge.queue_purge.cursor);
 }
 
-static uint64_t count_move(struct rig *r)
+static struct op_redrive_info count_move(struct rig *r)
 {
     struct op_request move = {.op = OP_REDRIVE_START,
                               .redrive_start = {.queue = slice_text("q"),
@@ -105,7 +108,7 @@ static uint64_t count_move(struct rig *r)
         move.redrive_start.cursor = reply.redrive_list.cursor;
     } while (reply.redrive_list.cursor.len > 0);
     assert_int_equal(reply.redrive_list.redrives[0].state, REDRIVE_DONE);
-    return reply.redrive_list.redrives[0].matched;
+    return reply.redrive_list.redrives[0];
 }
 
 static void a_dry_run_neither_counts_nor_sweeps_what_was_purged(void **state)
@@ -115,10 +118,21 @@ static void a_dry_run_neither_counts_nor_sweeps_what_was_purged(void **state)
     struct rig *r = *state;
 
     fill(r);
-    assert_int_equal(count_move(r), 2 * BATCHES * LIMIT_BATCH);
+    assert_int_equal(count_move(r).matched, 2 * BATCHES * LIMIT_BATCH);
     assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
     (void)send_one(r, "q", (struct op_send_entry){.body = slice_text("new")});
-    assert_int_equal(count_move(r), 1);
+    assert_int_equal(count_move(r).matched, 1);
+}
+
+static void a_dry_run_sees_the_time_that_has_passed_since_the_last_entry(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set(r, "p", "retention", HOUR_MS), HF_OK);
+    (void)send_one(r, "q", (struct op_send_entry){.body = slice_text("x")});
+    assert_int_equal(count_move(r).failed, 0);
+    r->now_ms += HOUR_MS + 1;
+    assert_int_equal(count_move(r).failed, 1);
 }
 
 static void a_dry_run_rejects_a_foreign_cursor(void **state)
@@ -145,6 +159,7 @@ int main(void)
         TEST(a_purge_by_group_is_idle_exactly_if_it_removes_nothing),
         TEST(so_is_a_purge_by_tag),
         TEST(a_dry_run_neither_counts_nor_sweeps_what_was_purged),
+        TEST(a_dry_run_sees_the_time_that_has_passed_since_the_last_entry),
         TEST(a_dry_run_rejects_a_foreign_cursor),
     };
 
