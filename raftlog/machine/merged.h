@@ -21,6 +21,9 @@
 #define MERGED_REQUESTS_MAX  32U
 #define MERGED_RECEIVES_MAX  8U
 #define MERGED_ATTEMPT_BYTES 16U
+/* The weight of each receive of a merged command. Even when the allowance is spent, a receive can move
+ * an expired message with all its keys. So an entry has no more of them than it can have commands. */
+#define MERGED_RECEIVE_RECORDS (LIMIT_ENTRY_RECORDS / LIMIT_ENTRY_COMMANDS)
 
 /* The number of requests in a decoded command; 1 if it is not merged. */
 uint32_t merged_count(const struct op_request *request);

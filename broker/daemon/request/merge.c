@@ -310,13 +310,15 @@ static void group_propose(struct dispatch *d, struct merge_group **place)
     if (g->count > 1) {
         rc = group_encode(g, &d->merge.fields);
         command.body = slice_of(d->merge.fields.data, d->merge.fields.len);
+        command.records *= command.type == OP_RECEIVE ? MERGED_RECEIVE_RECORDS : 1;
     }
     /* A single request needs its group no longer, so the next one can use that memory. */
     const bool is_single = g->count == 1;
     void *ctx = is_single ? (void *)g->requests[0] : g;
 
     if (rc == HF_OK) {
-        rc = raftlog_propose(d->log, &command, is_single ? g->done : group_on_outcome, ctx);
+        rc = raftlog_propose(d->log, &command, is_single ? g->done : group_on_outcome,
+                             ctx);
     }
     if (rc != HF_OK) {
         g->rejection = rc;

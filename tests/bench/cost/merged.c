@@ -1,7 +1,7 @@
 /* merged.c: scenarios for single requests that share a command (raftlog/machine/merged.h).
  *
- * An entry can have four times as many of them as of commands, and no step ends between those of
- * one command. */
+ * An entry can have four times as many sends and settles as commands, and no step ends between the
+ * requests of one command. */
 #include "raftlog/machine/merged.h"
 
 #include "proto/check.h"
@@ -110,7 +110,7 @@ static void receive_partitioned(void)
 {
     const struct slice queue = scene_queue(slice_text("q"), "");
 
-    (void)scene_send(queue, LIMIT_ENTRY_RECORDS * LIMIT_BATCH, (struct shape){0});
+    (void)scene_send(queue, LIMIT_ENTRY_COMMANDS * LIMIT_BATCH, (struct shape){0});
     add_receives(queue, (struct op_receive){.partitioned = true});
 }
 

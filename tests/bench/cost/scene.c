@@ -69,13 +69,15 @@ void scene_add(const struct op_request *request)
     must_succeed(&error, request->op);
     decoded.op = request->op;
     const uint32_t requests = merged_count(&decoded);
+    const uint32_t factor =
+        requests > 1 && decoded.op == OP_RECEIVE ? MERGED_RECEIVE_RECORDS : 1;
 
     merged_first(&decoded);
     if (scene.entry.count == 0) {
         scene.worst = worst_case_of_request(&decoded);
     }
     scene_add_command((uint8_t)request->op, slice_of(fields.data, fields.len),
-                      requests * machine_records(scene.rig.machine, &decoded));
+                      requests * factor * machine_records(scene.rig.machine, &decoded));
     op_buffer_done(&fields);
 }
 

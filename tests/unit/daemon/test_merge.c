@@ -98,7 +98,8 @@ static void assert_logged(uint32_t position, enum op_code op, uint32_t requests)
 {
     assert_int_equal(logged(position)->op, op);
     assert_int_equal(merged_count(logged(position)), requests);
-    assert_int_equal(fake.commands[position].records, requests);
+    assert_int_equal(fake.commands[position].records,
+                     requests * (op == OP_RECEIVE ? MERGED_RECEIVE_RECORDS : 1));
 }
 
 static void assert_responses_in_order(uint32_t count, int status)
@@ -178,6 +179,20 @@ static void acks_and_receives_in_turn_become_two_commands(void **state)
         assert_int_equal(responses[4 + i].id, 2 * i + 2);
         assert_int_equal(responses[4 + i].message, i + 1);
     }
+}
+
+static void an_entry_has_no_more_merged_receives_than_commands(void **state)
+{
+    (void)state;
+    fake.queues[0].ready = 3;
+    for (int i = 0; i < 3; i++) {
+        receive_one(&clients[0], 0);
+    }
+    dispatch_end_round(dispatch);
+    assert_logged(0, OP_RECEIVE, 3);
+    assert_int_equal(fake.commands[0].records,
+                     3 * LIMIT_ENTRY_RECORDS / LIMIT_ENTRY_COMMANDS);
+    settle();
 }
 
 static void a_receive_stays_behind_the_send_that_it_counts_on(void **state)
@@ -321,6 +336,7 @@ int main(void)
         ROUND_TEST(requests_that_differ_keep_their_commands_and_order),
         ROUND_TEST(a_merged_command_is_bounded),
         ROUND_TEST(acks_and_receives_in_turn_become_two_commands),
+        ROUND_TEST(an_entry_has_no_more_merged_receives_than_commands),
         ROUND_TEST(a_receive_stays_behind_the_send_that_it_counts_on),
         ROUND_TEST(one_failure_leaves_the_other_requests_alone),
         ROUND_TEST(a_failover_reaches_each_request),
