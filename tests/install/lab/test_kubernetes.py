@@ -334,7 +334,9 @@ class OldChart(Installation):
             sh(f"{upgrade} --set 'gateway.args={{--allow-insecure}}'")
             sh("kubectl rollout status statefulset/holdfast; kubectl rollout status statefulset/holdfast-admin")
         self.assertNotIn(last, sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
+        plain = sh("kubectl get pods -l app=holdfast-gateway -o name").split()
         sh(page("Gateway settings", 1) + upgrade)
+        until(lambda: set(plain).isdisjoint(sh("kubectl get pods -o name").split()), "new gateways", interval=2)
         await_health()
         with load("with-tls"):
             self.assertEqual(get("jobs", "..metadata.name"), "")
