@@ -439,6 +439,8 @@
     X(IN_STEPS, 959, "in_steps", "bool") \
     X(MERGED, 983, "merged", "bool") \
     X(MERGED_ATTEMPTS, 984, "merged_attempts", "bytes") \
-    X(TOKEN_EXPIRES_AT, 985, "token_expires_at", "int")
+    X(TOKEN_EXPIRES_AT, 985, "token_expires_at", "int") \
+    X(PARKED_EXPIRED, 986, "parked_expired", "uint") \
+    X(PARKED_EXPIRED_BYTES, 987, "parked_expired_bytes", "uint")
 
 #endif

@@ -2344,6 +2344,8 @@ struct op_queue_info {
      * `dead_letter` */
     struct slice former_dead_letter;
     uint64_t recurring; /* number of its recurring rules */
+    uint64_t parked_expired; /* how many of `parked` have expired in an outage */
+    uint64_t parked_expired_bytes; /* their part of `bytes` */
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */

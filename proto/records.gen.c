@@ -4701,6 +4701,14 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_RECURRING, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_queue_info, recurring),
      .meaning = "number of its recurring rules"},
+    {.number = FIELD_PARKED_EXPIRED, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, parked_expired),
+     .meaning = "how many of `parked` have [expired in an outage](semantics.md#what-an-outage-does-to-expiry)"},
+    {.number = FIELD_PARKED_EXPIRED_BYTES, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, parked_expired_bytes),
+     .meaning = "their part of `bytes`"},
 };
 
 static uint64_t op_queue_info_present(const void *base)
@@ -4750,7 +4758,9 @@ static uint64_t op_queue_info_present(const void *base)
            (uint64_t)(r->lag != 0) << 39 |
            (uint64_t)(r->may_rest) << 40 |
            (uint64_t)(r->former_dead_letter.data != NULL) << 41 |
-           (uint64_t)(r->recurring != 0) << 42;
+           (uint64_t)(r->recurring != 0) << 42 |
+           (uint64_t)(r->parked_expired != 0) << 43 |
+           (uint64_t)(r->parked_expired_bytes != 0) << 44;
 }
 
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);

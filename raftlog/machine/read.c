@@ -305,6 +305,8 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->scheduled = q->scheduled;
     info->retrying = q->retrying;
     info->parked = q->parked;
+    info->parked_expired = q->awaiting_deletion.messages;
+    info->parked_expired_bytes = q->awaiting_deletion.bytes;
     info->dead = q->parked + q->dead_away;
     info->dead_held = q->dead_held;
     info->acked = q->acked;

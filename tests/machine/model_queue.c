@@ -495,6 +495,8 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
         info->leased != model_count_state(m, queue, MESSAGE_LEASED) ||
         info->scheduled != model_count_state(m, queue, MESSAGE_SCHEDULED) ||
         info->parked != model_count_state(m, queue, MESSAGE_PARKED) ||
+        info->parked_expired != model_count_all(m, queue) - model_limit_use(m, queue).messages ||
+        info->bytes - info->parked_expired_bytes != model_limit_use(m, queue).bytes ||
         info->bytes != model_count_bytes(m, queue)) {
         return model_differ(
             m,

@@ -7738,6 +7738,10 @@ type QueueInfo struct {
 	FormerDeadLetter string
 	// Recurring: number of its recurring rules.
 	Recurring uint64
+	// ParkedExpired: how many of parked have expired in an outage.
+	ParkedExpired uint64
+	// ParkedExpiredBytes: their part of bytes.
+	ParkedExpiredBytes uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -7914,6 +7918,14 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 531)
 		e.uint(r.Recurring)
 	}
+	if r.ParkedExpired != 0 {
+		e.field(&m, 986)
+		e.uint(r.ParkedExpired)
+	}
+	if r.ParkedExpiredBytes != 0 {
+		e.field(&m, 987)
+		e.uint(r.ParkedExpiredBytes)
+	}
 	e.endRecord(m)
 }
 
@@ -8006,6 +8018,10 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.FormerDeadLetter = d.text()
 		case 531:
 			r.Recurring = d.uint()
+		case 986:
+			r.ParkedExpired = d.uint()
+		case 987:
+			r.ParkedExpiredBytes = d.uint()
 		default:
 			d.skip()
 		}

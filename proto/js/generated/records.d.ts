@@ -2014,6 +2014,10 @@ export interface QueueInfo {
   formerDeadLetter: string;
   /** number of its recurring rules */
   recurring: number;
+  /** how many of `parked` have expired in an outage */
+  parkedExpired: number;
+  /** their part of `bytes` */
+  parkedExpiredBytes: number;
 }
 
 export interface QueueListReply {

@@ -1420,6 +1420,8 @@ const queueInfoRecord = {
   mayRest: { number: 955, type: "bool" },
   formerDeadLetter: { number: 530, type: "text" },
   recurring: { number: 531, type: "uint" },
+  parkedExpired: { number: 986, type: "uint" },
+  parkedExpiredBytes: { number: 987, type: "uint" },
   [BLANK]: () => ({
     attributes: {},
     name: "",
@@ -1464,6 +1466,8 @@ const queueInfoRecord = {
     mayRest: false,
     formerDeadLetter: "",
     recurring: 0,
+    parkedExpired: 0,
+    parkedExpiredBytes: 0,
   }),
 };
 

@@ -561,6 +561,8 @@ class Field:
     MERGED: Final = 983
     MERGED_ATTEMPTS: Final = 984
     TOKEN_EXPIRES_AT: Final = 985
+    PARKED_EXPIRED: Final = 986
+    PARKED_EXPIRED_BYTES: Final = 987
 
 
 class Limit:

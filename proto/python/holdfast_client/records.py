@@ -1207,6 +1207,10 @@ class QueueInfo:
     """a queue that holds dead letters of this one, but is no longer its `dead_letter`"""
     recurring: int
     """number of its recurring rules"""
+    parked_expired: int
+    """how many of `parked` have expired in an outage"""
+    parked_expired_bytes: int
+    """their part of `bytes`"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1254,6 +1258,8 @@ class QueueInfo:
             may_rest=fields.get(955, False),
             former_dead_letter=fields.get(530, ""),
             recurring=fields.get(531, 0),
+            parked_expired=fields.get(986, 0),
+            parked_expired_bytes=fields.get(987, 0),
         )
 
 

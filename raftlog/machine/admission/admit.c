@@ -120,16 +120,18 @@ enum admission admit_stored(struct machine *m, struct queue *q, enum source sour
 
 static int refuse_full(struct machine *m, const struct queue *q, struct op_error *error)
 {
+    const struct queue_amount use = queue_limit_use(q);
+
     if (queue_is_holding(q)) {
         return refuse(&m->arena, error, HF_E_QUEUE_FULL, "topic",
                       "the topic holds %llu %s: wait, or raise its max_held",
-                      (unsigned long long)queue_messages(q),
+                      (unsigned long long)use.messages,
                       (q->flags & QUEUE_TIMERS) != 0 ? "timers" : "undecided messages");
     }
     return refuse(&m->arena, error, HF_E_QUEUE_FULL, "queue",
                   "the queue holds %llu messages and %llu bytes: consume messages, "
                   "or raise max_messages and max_bytes",
-                  (unsigned long long)queue_messages(q), (unsigned long long)q->bytes);
+                  (unsigned long long)use.messages, (unsigned long long)use.bytes);
 }
 
 int admit_status(struct machine *m, struct queue *q, const struct arrival *a,

@@ -60,9 +60,11 @@ export const fullBudgetsOf = async (name) =>
   mayAsk(name) && (await policiesOf(name)).filter(isNearlyFull).map((one) => budgetNotice(one));
 
 /** A queue counts as full if it has no room for a message of its average size. */
-export function fullQueue({ attributes, ready = 0, leased = 0, scheduled = 0, parked = 0, bytes: stored = 0 }) {
-  const { max_messages, max_bytes, on_full = "refuse" } = attributes;
-  const held = ready + leased + scheduled + parked;
+export function fullQueue(queue) {
+  const { ready = 0, leased = 0, scheduled = 0, parked = 0, parked_expired = 0, parked_expired_bytes = 0 } = queue;
+  const { max_messages, max_bytes, on_full = "refuse" } = queue.attributes;
+  const held = ready + leased + scheduled + parked - parked_expired;
+  const stored = (queue.bytes ?? 0) - parked_expired_bytes;
   const limit =
     (max_messages > 0 &&
       held >= max_messages &&

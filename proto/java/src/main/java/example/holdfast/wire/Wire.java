@@ -9061,13 +9061,23 @@ public final class Wire {
         public long recurring() { return recurring == null ? 0 : recurring; }
         public QueueInfo recurring(long value) { recurring = value; return this; }
 
+        Long parkedExpired;
+        /** How many of parked have expired in an outage. */
+        public long parkedExpired() { return parkedExpired == null ? 0 : parkedExpired; }
+        public QueueInfo parkedExpired(long value) { parkedExpired = value; return this; }
+
+        Long parkedExpiredBytes;
+        /** Their part of bytes. */
+        public long parkedExpiredBytes() { return parkedExpiredBytes == null ? 0 : parkedExpiredBytes; }
+        public QueueInfo parkedExpiredBytes(long value) { parkedExpiredBytes = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
                 frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest, formerDeadLetter,
-                recurring});
+                recurring, parkedExpired, parkedExpiredBytes});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -9111,6 +9121,8 @@ public final class Wire {
             out.bool(955, mayRest);
             out.text(530, formerDeadLetter);
             out.unsigned(531, recurring);
+            out.unsigned(986, parkedExpired);
+            out.unsigned(987, parkedExpiredBytes);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9158,6 +9170,8 @@ public final class Wire {
                 case 955 -> mayRest = in.bool();
                 case 530 -> formerDeadLetter = in.text();
                 case 531 -> recurring = in.unsigned();
+                case 986 -> parkedExpired = in.unsigned();
+                case 987 -> parkedExpiredBytes = in.unsigned();
                 default -> in.skip();
             }
         }
