@@ -122,7 +122,7 @@ static void take_over(const struct model_recur *old, struct model_recur *r)
     if (old->due_ms != 0 && old->every_ms == r->every_ms &&
         old->second_step == r->second_step && old->minute_step == r->minute_step &&
         old->zone_ms == r->zone_ms && old->zoned == r->zoned &&
-        old->first.set == r->first.set && old->first.value == r->first.value) {
+        old->first.set == r->first.set && (!r->first.set || old->first.value == r->first.value)) {
         r->due_ms = old->due_ms > r->until_ms ? 0 : old->due_ms;
     }
 }
