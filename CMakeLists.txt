@@ -39,6 +39,8 @@ if(CMAKE_C_COMPILER_ID MATCHES Clang)
     add_compile_options(-Wno-unknown-warning-option) # the build types below turn off warnings that only gcc has
 endif()
 add_compile_definitions(_GNU_SOURCE)
+# Only Debian's GCC does this by default. Without it, the programs would need libraries that they never call.
+add_link_options(LINKER:--as-needed)
 option(HOLDFAST_FAULTS "plant faults by environment variable: only for tests/mutants" OFF)
 if(HOLDFAST_FAULTS)
     add_compile_definitions(HOLDFAST_FAULTS)
