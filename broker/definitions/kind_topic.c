@@ -143,12 +143,14 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
     return true;
 }
 
-/* Each topic takes a call, so those that neither the file nor the export covers are skipped. */
+/* Each topic takes a call, so those that neither the file nor the export covers are skipped. A file with
+ * subscriptions needs all, because each counts towards the limit of its queues. */
 static bool add_topic_if_covered(struct definitions *d, json_t *item, void *ctx)
 {
     const char *name = definitions_text(item, "name");
     const bool is_covered =
         json_object_get(d->entries[KIND_TOPIC], name) != NULL ||
+        json_object_size(d->entries[KIND_SUBSCRIPTION]) > 0 ||
         (definitions_covers_section(d, &kind_topic) && definitions_in_prefix(d, name));
 
     return !is_covered || add_topic(d, item, ctx);

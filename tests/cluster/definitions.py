@@ -458,6 +458,11 @@ class Topics(Case):
         self.rejects({"topics": [{"name": "t", "keep": "1s"}]}, "would delete 1 message.*--force")
         self.rejects({"topics": [{"name": "t", "keep": "long"}]}, "keep")
 
+    def test_topics_outside_the_file_count_towards_the_subscriptions_of_a_queue(self) -> None:
+        topics = [{"name": f"t{number}", "subscriptions": [{"queue": "q"}]} for number in range(257)]
+        changes({"queues": [queue("q")], "topics": topics[1:]})
+        self.rejects({"prefix": "t0", "topics": topics[:1]}, "a queue 256")
+
     def test_held_messages_need_force(self):
         for flags in ("--prepare", "--delay 1h --route-when-due"):
             self.settles({"queues": [queue("q")], "topics": [{"name": "t", "subscriptions": [{"queue": "q"}]}]})
