@@ -305,7 +305,8 @@ class Upgrade(Installation):
         sh(old("Holdfast on Kubernetes", 1).replace("deploy/kubernetes", "deploy/0.4.0"))
         sh("cp tls.crt trusted.crt; kubectl rollout status deployment/holdfast-gateway")
         sh(page("Certificates", 2, 3) + "cat ca.crt >>trusted.crt")
-        sh("admin holdfast queue create kept; admin holdfast send kept first")
+        cli_of_node = "kubectl exec holdfast-0 -- holdfast --token-file /etc/holdfast/root-token"  # no admin pod yet
+        sh(f"{cli_of_node} queue create kept; {cli_of_node} send kept first")
         # Nodes of that release cannot run beside the current ones.
         sh("kubectl scale statefulset/holdfast --replicas=0")
         sh("while kubectl get pods -o name | grep -x 'pod/holdfast-[0-9]'; do sleep 2; done")
