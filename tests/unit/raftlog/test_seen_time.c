@@ -160,24 +160,28 @@ static void a_message_that_a_gap_parks_fills_no_queue(void **state)
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         const char *queue = limits[i].name;
 
-        assert_int_equal(rig_create_with(r, queue, queue, limits[i].value, NULL), HF_OK);
+        assert_int_equal(rig_create_with(r, queue, queue, limits[i].value, NULL),
+                         HF_OK);
         (void)send_one(r, queue, with_ttl(NULL));
         outage(r);
         assert_int_equal(rig_stats(r, queue)->parked, 1);
         (void)rig_send(r, queue, "next");
-        assert_int_equal(offer(r, queue, with_ttl(NULL))->error.status, HF_E_QUEUE_FULL);
+        assert_int_equal(offer(r, queue, with_ttl(NULL))->error.status,
+                         HF_E_QUEUE_FULL);
         rig_verify(r);
 
         pass(r, HOUR_MS);
         assert_int_equal(rig_stats(r, queue)->parked, 0);
-        assert_int_equal(offer(r, queue, with_ttl(NULL))->error.status, HF_E_QUEUE_FULL);
+        assert_int_equal(offer(r, queue, with_ttl(NULL))->error.status,
+                         HF_E_QUEUE_FULL);
     }
 }
 
 static void a_message_that_a_gap_parks_blocks_no_group(void **state)
 {
     struct rig *r = *state;
-    const struct op_send_entry next = {.body = slice_text("next"), .group = slice_text("g")};
+    const struct op_send_entry next = {.body = slice_text("next"),
+                                       .group = slice_text("g")};
 
     assert_int_equal(rig_set_text(r, "q", "on_group_dead", "block"), HF_OK);
     (void)send_one(r, "q", with_ttl("g"));
