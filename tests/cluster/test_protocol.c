@@ -462,5 +462,6 @@ int main(void)
     };
 
     cluster_use_long_election_timeout();
+    cluster_limit_quarantine();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

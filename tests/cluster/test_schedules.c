@@ -720,16 +720,6 @@ static void a_scattered_schedule_falls_due_across_a_failover(void **state)
     cluster_agree_running(c, schedule_wait_ms());
 }
 
-/* AddressSanitizer keeps up to 256 MiB of freed memory, which would count as held by a node. */
-static void limit_quarantine(void)
-{
-    const char *given = getenv("ASAN_OPTIONS");
-    char options[4096];
-
-    snprintf(options, sizeof options, "quarantine_size_mb=4:%s", given != NULL ? given : "");
-    setenv("ASAN_OPTIONS", options, 1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -743,7 +733,7 @@ int main(void)
         cluster_unit_test(a_scattered_schedule_falls_due_across_a_failover),
     };
 
-    limit_quarantine();
+    cluster_limit_quarantine();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown) +
            (cluster_long() ? cmocka_run_group_tests(long_tests, cluster_group_setup,
                                                     cluster_group_teardown)

@@ -28,6 +28,15 @@ void cluster_use_long_election_timeout(void)
     election_ms = "3000";
 }
 
+void cluster_limit_quarantine(void)
+{
+    const char *given = getenv("ASAN_OPTIONS");
+    char options[4096];
+
+    snprintf(options, sizeof options, "quarantine_size_mb=4:%s", given != NULL ? given : "");
+    setenv("ASAN_OPTIONS", options, 1);
+}
+
 #define LOG_LINES 25
 
 /* ---- logs ---- */

@@ -65,6 +65,9 @@ struct cluster {
 void cluster_use_default_election_timeout(void);
 /* 3 s, for a program that loads its nodes heavily and expects the leader to stay. */
 void cluster_use_long_election_timeout(void);
+/* For a program that bounds the memory of its nodes. AddressSanitizer keeps up to 256 MiB of freed
+ * memory, which would count as held by a node. */
+void cluster_limit_quarantine(void);
 
 /* Found a cluster and wait until it serves. options may be NULL. */
 struct cluster *cluster_start(const struct cluster_options *options);
