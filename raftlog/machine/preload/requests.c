@@ -86,6 +86,19 @@ uint64_t requests_add(struct preload_requests *r, struct store *s,
     return e->ticket;
 }
 
+void requests_skip(struct preload_requests *r, const struct preload_range *range)
+{
+    if (r->loaded != 0) {
+        struct requested_range *e = find(r, range);
+
+        *e = (struct requested_range){.ticket = r->loaded,
+                                      .hash = e->hash,
+                                      .epoch = r->epoch,
+                                      .depth = (int8_t)range->depth,
+                                      .magnitude = UINT8_MAX};
+    }
+}
+
 void requests_renew(struct preload_requests *r, const struct preload_range *range)
 {
     if (r->recent != NULL) {

@@ -26,6 +26,8 @@ struct preload_requests {
  * or 0 if no more can be requested now. */
 uint64_t requests_add(struct preload_requests *r, struct store *s,
                       const struct preload_range *range, uint64_t bytes);
+/* The records of this range are about to be written, so for two epochs they need no preload. */
+void requests_skip(struct preload_requests *r, const struct preload_range *range);
 /* Remember a range for another two epochs. */
 void requests_renew(struct preload_requests *r, const struct preload_range *range);
 /* Gives the open preload, whose ticket is then `taken`; NULL if there is none. */

@@ -36,6 +36,18 @@ static void load_sent(struct walk *w, uint64_t number, uint64_t first, uint64_t 
                     0);
 }
 
+/* A fast producer's results leave the window while they are still in memory. Without this, it would
+ * wait for a preload at each trim. */
+static void skip_new_results(struct reads *r, uint64_t number, uint64_t first)
+{
+    uint8_t from[SENT_KEY_BYTES];
+
+    requests_skip(r->requests,
+                  &(struct preload_range){.tree = TREE_SENT,
+                                          .from = sent_key(from, number, first),
+                                          .depth = PRELOAD_HEADS});
+}
+
 void results_of_sequence(struct reads *r, struct slice id, uint64_t sequence)
 {
     const uint64_t ahead = (0 - sequence) % SESSION_TRIM_STEP;
@@ -48,7 +60,9 @@ void results_of_sequence(struct reads *r, struct slice id, uint64_t sequence)
     }
     if (ahead != 0) {
         /* Keep the leaf in memory to which the new results will be filed. */
-        load_sent(&w, session.number, sequence, sequence);
+        load_sent(&w, session.number, UINT64_MAX, UINT64_MAX);
+    } else {
+        skip_new_results(r, session.number, sequence);
     }
     if (sequence > STEP(SESSION_WINDOW)) {
         const uint64_t last = sequence + ahead - STEP(SESSION_WINDOW);

@@ -12,6 +12,8 @@
 #define IDS_PER_PAGE 128
 /* A node at full speed uses this up within READS_DISK_MS. */
 #define CREDIT_MAX (1 << 19)
+/* A node at full speed finishes this many in about 50 ms. */
+#define FUTILE_PRELOADS_MAX 128
 
 bool disk_gauge_update(struct disk_gauge *g, const struct disk_totals *totals,
                        int64_t now_ms)
@@ -34,8 +36,12 @@ bool disk_gauge_update(struct disk_gauge *g, const struct disk_totals *totals,
             MAX(g->until_ms, now_ms + (too_soon ? READS_DISK_MS : FAULTED_MS));
     }
     g->credit = MIN(g->credit + earned - spent, CREDIT_MAX);
+    g->futile_preloads = faults + pages > 0
+                             ? 0
+                             : g->futile_preloads + totals->preloads - g->seen.preloads;
     g->seen = *totals;
     g->seen_ms = now_ms;
-    g->reads_disk = now_ms < g->until_ms && g->credit > 0;
+    g->reads_disk = now_ms < g->until_ms && g->credit > 0 &&
+                    g->futile_preloads < FUTILE_PRELOADS_MAX;
     return g->reads_disk;
 }

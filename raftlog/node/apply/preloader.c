@@ -209,6 +209,7 @@ void preloader_tick(struct raftlog *r, int64_t now_ms)
     struct preloader *p = &r->preloader;
     const struct disk_totals totals = {.loop_faults = thread_usage().ru_majflt,
                                        .pages_preloaded = p->pages_read,
+                                       .preloads = (int64_t)p->plan.requests.loaded,
                                        .ids_examined = p->plan.requests.ids_examined};
 
     p->plan.reads_disk = disk_gauge_update(&p->disk_gauge, &totals, now_ms);

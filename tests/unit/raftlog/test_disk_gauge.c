@@ -11,6 +11,7 @@ struct node {
     struct disk_gauge gauge;
     struct disk_totals totals;
     int64_t now_ms;
+    int64_t preloads_per_tick; /* while the gauge is on */
 };
 
 /* Returns the percentage of the ticks in which the gauge was on. While it is off, the event loop
@@ -26,6 +27,7 @@ static int64_t run(struct node *n, int64_t seconds, int64_t ids_per_tick,
 
         if (n->gauge.reads_disk) {
             n->totals.pages_preloaded += pages;
+            n->totals.preloads += n->preloads_per_tick;
             n->totals.ids_examined += ids_per_tick;
         } else {
             n->totals.loop_faults += pages;
@@ -90,6 +92,21 @@ static void a_busy_node_that_reads_little_is_mostly_off(void **state)
     assert_in_range(run(&n, 1, BUSY, 3000), 97, 100);
 }
 
+static void preloads_that_read_nothing_switch_it_off(void **state)
+{
+    struct node n = started();
+
+    (void)state;
+    n.preloads_per_tick = 20;
+    for (int stray = 0; stray < 5; stray++) {
+        n.totals.loop_faults++;
+        assert_in_range(run(&n, 1, 0, 0), 1, 10);
+        n.totals.pages_preloaded++;
+        assert_in_range(run(&n, 1, 0, 0), 1, 10);
+    }
+    assert_in_range(run(&n, 10, 0, 50), 99, 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -98,6 +115,7 @@ int main(void)
         cmocka_unit_test(a_busy_node_that_reads_much_stays_on),
         cmocka_unit_test(a_quiet_node_that_reads_little_stays_on),
         cmocka_unit_test(a_busy_node_that_reads_little_is_mostly_off),
+        cmocka_unit_test(preloads_that_read_nothing_switch_it_off),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
