@@ -116,7 +116,8 @@ class FailedJobs(unittest.TestCase):
         cli("queue", "create", "graves")
         cli("queue", "create", "orders", "dead_letter=graves")
         fill("orders", kind="reject")
-        measured("redrive", "start", "graves", "--filter", "rare", "--wait", "10m")
+        _, entries, _ = measured("redrive", "start", "graves", "--filter", "rare", "--wait", "10m")
+        self.assertLessEqual(entries, 5)
         self.assertEqual(ready_bodies("orders"), list(RARE))
 
     def test_a_few_retries_take_a_few_entries(self):

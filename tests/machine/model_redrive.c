@@ -129,8 +129,11 @@ static struct model_message *next_message(struct model *m,
 
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
+        /* From level 11 on, it does not even visit these, so it neither expires nor waits for them. */
+        const bool is_passed =
+            m->level >= 11 && msg->group == 0 && (r->tags & 1u << msg->tag) == 0;
 
-        if (msg->queue == queue && msg->state == MESSAGE_READY &&
+        if (msg->queue == queue && msg->state == MESSAGE_READY && !is_passed &&
             !goes_before(msg, &r->at) && (best == NULL || goes_before(msg, best))) {
             best = msg;
         }

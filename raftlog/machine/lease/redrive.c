@@ -15,6 +15,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/tags.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/recur.h"
 
@@ -679,13 +680,42 @@ static void begin_stage(struct redrive *r, enum stage stage)
     r->id = 0;
 }
 
+static bool follows_tags(const struct machine *m, const struct redrive *r)
+{
+    return r->filter_len != 0 && m->level >= LEVEL_REDRIVE_BY_TAG;
+}
+
+/* The next ready message without a group. The cursor of `ready` is on it. */
+static bool seek_ungrouped(struct machine *m, const struct redrive *r, const struct queue *q,
+                           struct next *out)
+{
+    struct spot from = {
+        .found = true, .priority = (uint32_t)r->line, .at = r->position_ms, .id = r->id};
+    uint8_t room[READY_KEY_BYTES];
+    struct slice key;
+
+    if (follows_tags(m, r)) {
+        from = tags_seek_filter(m, q->number, slice_of(r->filter, r->filter_len), &from);
+    }
+    if (!from.found ||
+        !store_seek(m->store, TREE_READY,
+                    ready_key(room, q->number, from.priority, from.at, from.id), &key,
+                    &out->value) ||
+        key.len != READY_KEY_BYTES || bytes_get_u32(key.data) != q->number) {
+        return false;
+    }
+    out->line = bytes_get_u32(key.data + 4);
+    out->position_ms = bytes_get_i64(key.data + 8);
+    out->id = bytes_get_u64(key.data + 16);
+    out->stage = STAGE_READY;
+    out->left_over = false;
+    return true;
+}
+
 /* The next of the source, those with groups last. */
 static bool seek_next(struct machine *m, struct redrive *r, const struct queue *q,
                       struct next *out)
 {
-    uint8_t from[READY_KEY_BYTES];
-    struct slice key;
-
     if (r->stage == STAGE_SCHEDULED) {
         if (due_first(m, q->number, LANE_SCHEDULED, r->position_ms, r->id,
                       &out->position_ms, &out->id, &out->value)) {
@@ -696,19 +726,8 @@ static bool seek_next(struct machine *m, struct redrive *r, const struct queue *
         }
         begin_stage(r, STAGE_READY);
     }
-    if (r->stage == STAGE_READY &&
-        store_seek(m->store, TREE_READY,
-                   ready_key(from, q->number, (uint32_t)r->line, r->position_ms, r->id),
-                   &key, &out->value) &&
-        key.len == READY_KEY_BYTES && bytes_get_u32(key.data) == q->number) {
-        out->line = bytes_get_u32(key.data + 4);
-        out->position_ms = bytes_get_i64(key.data + 8);
-        out->id = bytes_get_u64(key.data + 16);
-        out->stage = STAGE_READY;
-        out->left_over = false;
-        return true;
-    }
-    return seek_grouped(m, r, q, out);
+    return (r->stage == STAGE_READY && seek_ungrouped(m, r, q, out)) ||
+           seek_grouped(m, r, q, out);
 }
 
 /* Move the task's cursor behind a message. */
@@ -797,6 +816,9 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
                is_wanted(m, r, next.id)) {
         *cost = take(m, r, q, &next, &slot) + keys_cost(m, next.id, &slot);
         r->credit -= is_paced(r) ? MESSAGE : 0;
+    }
+    if (next.stage == STAGE_READY && follows_tags(m, r)) {
+        *cost += redrive_filter_cost(r->filter_len);
     }
     return true;
 }
@@ -981,7 +1003,8 @@ bool redrive_count(struct machine *m, const struct op_redrive_start *op, struct 
 
 /* ---- looking ---- */
 
-static void plan_step(struct redrive *r, const struct queue *q, struct redrive_step *step)
+static void plan_step(const struct machine *m, struct redrive *r, const struct queue *q,
+                      struct redrive_step *step)
 {
     uint8_t key[READY_KEY_BYTES];
 
@@ -998,6 +1021,12 @@ static void plan_step(struct redrive *r, const struct queue *q, struct redrive_s
         place_ranges_add(&step->ranges, q, TREE_DUE,
                          due_key(key, q->number, LANE_SCHEDULED, r->position_ms, r->id));
         begin_stage(r, STAGE_READY);
+    }
+    if (r->stage == STAGE_READY && follows_tags(m, r)) {
+        step->tagged_queue = q;
+        step->tagged_from =
+            (struct spot){.priority = (uint32_t)r->line, .at = r->position_ms, .id = r->id};
+        begin_stage(r, STAGE_GROUPED);
     }
     if (r->stage == STAGE_READY) {
         place_ranges_add(&step->ranges, q, TREE_READY,
@@ -1019,7 +1048,7 @@ bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *s
         }
         q = numbering_find(m, r.source, r.started_ms);
     }
-    plan_step(&r, q, step);
+    plan_step(m, &r, q, step);
     return true;
 }
 
@@ -1034,7 +1063,7 @@ bool redrive_count_step(struct machine *m, const struct op_redrive_start *op,
         !open_count(m, op, &r)) {
         return false;
     }
-    plan_step(&r, q, step);
+    plan_step(m, &r, q, step);
     return true;
 }
 
@@ -1081,7 +1110,8 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
                              const void *ctx)
 {
     const struct queue *q = queue_reach(&m->queues, source);
-    struct redrive r = {.stage = STAGE_READY};
+    struct redrive r = {0};
+    struct redrive cursor = {.stage = STAGE_READY}; /* Without a filter, each seek costs the same. */
     struct next next;
     struct slot slot;
     uint32_t seen = 0;
@@ -1097,10 +1127,10 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
         r.filter_len = (uint16_t)filter.len;
         memcpy(r.filter, filter.data, filter.len);
     }
-    for (; !STEP_REACHED(ORIGINS_SEARCHED, seen) && seek_next(m, &r, q, &next); seen++) {
+    for (; !STEP_REACHED(ORIGINS_SEARCHED, seen) && seek_next(m, &cursor, q, &next); seen++) {
         const struct queue *to = NULL;
 
-        pass(&r, &next);
+        pass(&cursor, &next);
         if (!next.left_over && place_slot(m, next.value, &slot) &&
             !place_is_purged(q, next.id, &slot) && is_wanted(m, &r, next.id)) {
             to = target_of(m, &r, next.id);

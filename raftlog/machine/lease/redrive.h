@@ -40,10 +40,21 @@
 #define HF_RAFTLOG_REDRIVE_H
 
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/line.h"
 #include "raftlog/machine/place.h"
+
+/* From this level on, a filter finds the ready messages without a group through the index of tags. */
+#define LEVEL_REDRIVE_BY_TAG 11U
 
 /* A task with a rate takes a step at most so often. */
 #define REDRIVE_STEP_MS 100
+
+/* What a filter adds to the cost of each message that it finds by its tags. Each tag takes a seek,
+ * and 24 bytes hold at most eight tags. */
+static inline uint32_t redrive_filter_cost(uint32_t filter_len)
+{
+    return filter_len / 24;
+}
 
 /* At a start: when the first task is due. */
 void redrive_load(struct machine *m);
@@ -66,6 +77,9 @@ struct redrive_step {
     uint32_t filter_len;
     uint8_t filter[LIMIT_FILTER];
     struct place_ranges ranges;
+    /* If set, the step also follows the tags of its filter in this queue, from `tagged_from` on. */
+    const struct queue *tagged_queue;
+    struct spot tagged_from;
 };
 
 /* Of the first task after step->number that is due. False: there is none. */

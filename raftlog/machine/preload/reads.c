@@ -261,6 +261,27 @@ static void walk_ranges(struct walk *w, const struct place_ranges *ranges)
     }
 }
 
+/* Any one tag may supply the whole step, so each is walked. */
+static void walk_redrive_tags(const struct walk *w, const struct redrive_step *step)
+{
+    const struct spot *from = &step->tagged_from;
+    struct slice rest = slice_of(step->filter, step->filter_len);
+    uint8_t key[TAGS_KEY_MAX];
+    struct slice tag;
+
+    while (filter_next(&rest, &tag) && tag.len <= LIMIT_TAG) {
+        struct walk one = *w;
+
+        one.queue = step->tagged_queue;
+        one.needed_messages =
+            howmany(w->needed_messages, 1 + redrive_filter_cost(step->filter_len));
+        walk_index(
+            &one, TREE_TAGGED,
+            tags_key(key, one.queue->number, tag, from->priority, from->at, from->id),
+            5 + tag.len, UINT64_MAX);
+    }
+}
+
 static void walk_redrive(struct reads *r, const struct redrive_step *step,
                          uint32_t messages)
 {
@@ -274,6 +295,9 @@ static void walk_redrive(struct reads *r, const struct redrive_step *step,
     if (step->dry_run) { /* It reads only the fields and the history of each message. */
         w.is_narrowed = true;
         w.narrowing.left = 0;
+    }
+    if (step->tagged_queue != NULL) {
+        walk_redrive_tags(&w, step);
     }
     walk_ranges(&w, &step->ranges);
 }

@@ -126,6 +126,30 @@ struct spot tags_seek(struct machine *m, enum store_tree tree, uint32_t queue, s
     return one;
 }
 
+static bool is_before(const struct spot *a, const struct spot *b)
+{
+    if (a->priority != b->priority) {
+        return a->priority < b->priority;
+    }
+    return a->at != b->at ? a->at < b->at : a->id < b->id;
+}
+
+struct spot tags_seek_filter(struct machine *m, uint32_t queue, struct slice filter,
+                             const struct spot *start)
+{
+    struct spot first = {0};
+    struct slice tag;
+
+    while (filter_next(&filter, &tag)) {
+        const struct spot one = tags_seek(m, TREE_TAGGED, queue, tag, start);
+
+        if (one.found && (!first.found || is_before(&one, &first))) {
+            first = one;
+        }
+    }
+    return first;
+}
+
 struct spot tags_first(struct machine *m, uint32_t queue, struct slice tag, bool heads,
                        uint32_t priority)
 {

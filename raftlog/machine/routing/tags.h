@@ -28,6 +28,10 @@ struct slice tags_key(uint8_t key[TAGS_KEY_MAX], uint32_t queue, struct slice ta
 struct spot tags_seek(struct machine *m, enum store_tree tree, uint32_t queue, struct slice tag,
                       const struct spot *start);
 
+/* The same among the ready messages without a group, for any tag of a filter that is not open. */
+struct spot tags_seek_filter(struct machine *m, uint32_t queue, struct slice filter,
+                             const struct spot *start);
+
 /* Whether a message has this tag. An absent one lets every message pass. */
 bool tags_match(struct machine *m, uint64_t id, const struct slot *slot, struct slice tag);
 

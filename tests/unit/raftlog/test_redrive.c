@@ -578,7 +578,7 @@ static void long_ones_go_in_steps_through_a_crash(void **state)
     r->log = &log;
     make(r, "q");
     assert_int_equal(rig_create(r, "t"), HF_OK);
-    for (int i = 0; i < 3000; i++) {
+    for (int i = 0; i < 9000; i++) {
         (void)send_tagged(r, "q", "x", i % 3 == 0 ? "a" : "b");
         rig_fresh(r);
     }
@@ -590,18 +590,18 @@ static void long_ones_go_in_steps_through_a_crash(void **state)
     assert_true(rig_fire(r, 0) <= LIMIT_FIRE);
     assert_int_equal(show(r, one)->state, REDRIVE_RUNNING);
     assert_int_equal(show(r, two)->state, REDRIVE_RUNNING);
-    assert_in_range(show(r, one)->moved, 1, 999);
-    assert_in_range(show(r, two)->moved, 1, 1999);
+    assert_in_range(show(r, one)->moved, 1, 2999);
+    assert_in_range(show(r, two)->moved, 1, 5999);
     digest = rig_digest(r);
     rig_reopen(r);
     rig_replay(r, &log);
     assert_int_equal(rig_digest(r), digest);
     (void)rig_fire_due(r);
-    expect(r, one, REDRIVE_DONE, 1000, 1000, 0);
-    expect(r, two, REDRIVE_DONE, 2000, 2000, 0);
+    expect(r, one, REDRIVE_DONE, 3000, 3000, 0);
+    expect(r, two, REDRIVE_DONE, 6000, 6000, 0);
     assert_int_equal(rig_stats(r, "d")->ready, 0);
-    assert_int_equal(rig_stats(r, "q")->ready, 1000);
-    assert_int_equal(rig_stats(r, "t")->ready, 2000);
+    assert_int_equal(rig_stats(r, "q")->ready, 3000);
+    assert_int_equal(rig_stats(r, "t")->ready, 6000);
     r->log = NULL;
     op_buffer_done(&log);
     op_buffer_done(&r->answers);
