@@ -441,6 +441,7 @@
     X(MERGED_ATTEMPTS, 984, "merged_attempts", "bytes") \
     X(TOKEN_EXPIRES_AT, 985, "token_expires_at", "int") \
     X(PARKED_EXPIRED, 986, "parked_expired", "uint") \
-    X(PARKED_EXPIRED_BYTES, 987, "parked_expired_bytes", "uint")
+    X(PARKED_EXPIRED_BYTES, 987, "parked_expired_bytes", "uint") \
+    X(POSTPONED, 988, "postponed", "uint")
 
 #endif

@@ -2346,6 +2346,8 @@ struct op_queue_info {
     uint64_t recurring; /* number of its recurring rules */
     uint64_t parked_expired; /* how many of `parked` have expired in an outage */
     uint64_t parked_expired_bytes; /* their part of `bytes` */
+    /* how many of `scheduled` a consumer has released with a delay */
+    uint64_t postponed;
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */

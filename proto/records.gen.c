@@ -4709,6 +4709,9 @@ static const struct field op_queue_info_fields[] = {
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, parked_expired_bytes),
      .meaning = "their part of `bytes`"},
+    {.number = FIELD_POSTPONED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, postponed),
+     .meaning = "how many of `scheduled` a consumer has released with a delay"},
 };
 
 static uint64_t op_queue_info_present(const void *base)
@@ -4760,7 +4763,8 @@ static uint64_t op_queue_info_present(const void *base)
            (uint64_t)(r->former_dead_letter.data != NULL) << 41 |
            (uint64_t)(r->recurring != 0) << 42 |
            (uint64_t)(r->parked_expired != 0) << 43 |
-           (uint64_t)(r->parked_expired_bytes != 0) << 44;
+           (uint64_t)(r->parked_expired_bytes != 0) << 44 |
+           (uint64_t)(r->postponed != 0) << 45;
 }
 
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);

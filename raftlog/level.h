@@ -154,7 +154,7 @@
  *      errors are grouped by all lines of their exception, and selected outside their trace (lease/failed.h)
  *      a topic's history keeps the rank 0 (routing/topic_history.h)
  *      a QUEUE_CREATE with `update` (ensure.h)
- *      a slot records whether its last attempt failed; a postponed job is not retrying (standing.h)
+ *      a slot records whether its last attempt failed; a postponed job has a count of its own (standing.h)
  *      RETRYING_LIST, and a RETRYING_CHANGE that parks or deletes, include the retries that are due
  *      a job that an operator has parked blocks its ordered group, and can be replaced
  *      a dead letter frees its dedup id, also if it is parked
@@ -185,6 +185,7 @@
  *      a batch with `counted_bytes` may exceed 1 MiB by LIMIT_UNCOUNTED_BYTES
  *      a topic's history has filters of its keys and ids (routing/history_filter.h)
  *      a SEND, SETTLE or RECEIVE can stand for several requests (machine/merged.h)
+ *      a redrive with a filter follows the index of tags, and passes no other message (lease/redrive.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

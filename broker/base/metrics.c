@@ -208,6 +208,8 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
          offsetof(struct op_queue_info, acked_bytes)},
         {"queue_retrying", "gauge", "Scheduled messages that wait for a retry",
          offsetof(struct op_queue_info, retrying)},
+        {"queue_postponed", "gauge", "Scheduled messages that a consumer has postponed",
+         offsetof(struct op_queue_info, postponed)},
         {"queue_bundles_stuck", "gauge",
          "Bundles that are abandoned, or held up by parts that did not succeed",
          offsetof(struct op_queue_info, stuck_bundles)},

@@ -750,7 +750,7 @@ static const struct tool_flag group_create_flags[] = {
 static const struct tool_flag group_reset_flags[] = {
     {"to", "TIME", false, "the point in time, or 'now' (required)"},
     {"skip-older", NULL, false,
-     "also delete the earlier messages that are ready or wait for a retry"},
+     "also delete the earlier messages that are ready or wait for their next attempt"},
     {NULL, NULL, false, NULL},
 };
 

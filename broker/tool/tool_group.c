@@ -313,6 +313,70 @@ static int skip_older_retries(struct tool *t, const struct group *g, int64_t bef
     return rc;
 }
 
+/* A message that has become ready in the meantime stays. Returns an exit code. */
+static int cancel_postponed(struct tool *t, struct group *g, struct message_id id,
+                            uint64_t *count)
+{
+    const int status = hf_cancel(g->client, g->queue, (struct hf_id){id.high, id.low},
+                                 NULL, NULL, &g->error);
+
+    *count += status == HF_OK;
+    return status == HF_OK || status == HF_E_INVALID_ARGUMENT ||
+                   status == HF_E_IN_FLIGHT || status == HF_E_MESSAGE_NOT_FOUND
+               ? TOOL_DONE
+               : tool_refused(t, g->queue, &g->error);
+}
+
+/* Postponed messages have no index, so this looks at all scheduled ones. Returns an exit code. */
+static int skip_older_postponed(struct tool *t, struct group *g, int64_t before_ms,
+                                uint64_t *count)
+{
+    struct op_request request = {.op = OP_PEEK,
+                                 .peek = {.queue = slice_text(g->queue),
+                                          .state = MESSAGE_SCHEDULED,
+                                          .limit = LIMIT_BATCH}};
+    struct tool_cursor cursor = {0};
+    bool has_more = true;
+    int rc = TOOL_DONE;
+
+    while (rc == TOOL_DONE && has_more) {
+        struct client_answer *page = NULL;
+
+        request.peek.cursor = cursor.position;
+        rc = tool_ask(t, &request, NULL, &page);
+        for (uint32_t i = 0; rc == TOOL_DONE && i < page->reply.receive.count; i++) {
+            const struct op_message *m = &page->reply.receive.messages[i];
+
+            if (m->first_received_at != 0 && m->first_received_at < before_ms) {
+                rc = cancel_postponed(t, g, m->id, count);
+            }
+        }
+        has_more =
+            rc == TOOL_DONE && tool_turn_page(&cursor, page->reply.receive.cursor);
+        client_answer_free(page);
+    }
+    return rc;
+}
+
+/* Delete the scheduled messages that were first delivered before that time. Returns an exit code. */
+static int skip_older_attempts(struct tool *t, struct group *g, int64_t before_ms,
+                               uint64_t *count)
+{
+    struct hf_queues *shown = NULL;
+    const int rc = skip_older_retries(t, g, before_ms, count);
+
+    if (rc != TOOL_DONE) {
+        return rc;
+    }
+    if (hf_queue_show(g->client, g->queue, &shown, &g->error) != HF_OK) {
+        return tool_refused(t, g->queue, &g->error);
+    }
+    const bool has_postponed = tool_queue_info(shown, 0)->postponed > 0;
+
+    hf_queues_free(shown);
+    return has_postponed ? skip_older_postponed(t, g, before_ms, count) : TOOL_DONE;
+}
+
 /* Returns 0 if the history is empty, or the cluster cannot tell. */
 static int64_t history_since_ms(const struct group *g)
 {
@@ -378,7 +442,7 @@ int tool_group_reset(struct tool *t)
         return tool_refused(t, g.queue, &g.error);
     }
     const int rc =
-        skips ? skip_older_retries(t, &g, older.before_ms, &skipped) : TOOL_DONE;
+        skips ? skip_older_attempts(t, &g, older.before_ms, &skipped) : TOOL_DONE;
 
     if (rc != TOOL_DONE) {
         return rc;
@@ -492,13 +556,13 @@ int tool_group_resend(struct tool *t)
  * its backlog. That is why this command deletes nothing. */
 
 /* Could its ready messages wait although a consumer asks for them? A parked message, or one that
- * waits for a retry, holds up the rest of its message group. */
+ * waits for its next attempt, holds up the rest of its message group. */
 static bool may_be_held_up(const struct hf_queues *page, size_t i)
 {
     const struct hf_queue *q = &page->items[i];
 
     return q->paused != 0 || hf_queue_frozen_at(page, i) != 0 || q->parked > 0 ||
-           hf_queue_retrying(page, i) > 0 ||
+           hf_queue_retrying(page, i) > 0 || tool_queue_info(page, i)->postponed > 0 ||
            hf_queue_rate_limited_until(page, i) != 0 ||
            hf_queue_rate_limited_groups(page, i) > 0 ||
            has_setting(q, "label." GROUP_LABEL_UNMATCHED, "keep");

@@ -130,6 +130,7 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
                         json_integer((json_int_t)hf_queue_displaced(queues, i)));
     json_object_set_new(json, "dead", json_integer((json_int_t)hf_queue_dead(queues, i)));
     json_object_set_new(json, "retrying", json_integer((json_int_t)hf_queue_retrying(queues, i)));
+    json_object_set_new(json, "postponed", json_integer((json_int_t)info->postponed));
     json_object_set_new(json, "lag", json_integer((json_int_t)tool_queue_info(queues, i)->lag));
     json_object_set_new(json, "rate_limited_until",
                         json_integer((json_int_t)hf_queue_rate_limited_until(queues, i)));

@@ -175,10 +175,13 @@ groups:
             {{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}:
             jobs of queue {{ $labels.queue }} keep failing, and none succeeds
       - alert: HoldfastRetriesPileUp
-        # More jobs wait for a retry than have ended in 15 minutes, so they grow old, and most deliveries end no job.
-        # The factor after `*` is 1, and only adds the label `cause`.
+        # More jobs wait for their next attempt than have ended in 15 minutes, so they grow old, and most deliveries
+        # end no job. The factor after `*` is 1, and only adds the label `cause`. Nodes of 0.9.0 count postponed jobs
+        # as retrying.
         expr: >-
-          (max by (job, namespace, queue) (max_over_time(holdfast_queue_retrying{queue!~"drill/.*"}[5m])) >= 10
+          (max by (job, namespace, queue) (
+          max_over_time(holdfast_queue_retrying{queue!~"drill/.*"}[5m]) + max_over_time(holdfast_queue_postponed[5m])
+          or max_over_time(holdfast_queue_retrying{queue!~"drill/.*"}[5m])) >= 10
           > max by (job, namespace, queue) (delta(holdfast_queue_acked_total[15m]))
           and on (job, namespace, queue)
           delta(holdfast_queue_received_total[15m]) > 3 * delta(holdfast_queue_acked_total[15m]))

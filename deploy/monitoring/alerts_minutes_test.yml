@@ -348,7 +348,8 @@ tests:
       - {series: 'holdfast_queue_received_total{job="prod", instance="a", queue="failing"}', values: "0+400x20"}
       - {series: 'holdfast_queue_failed_total{job="prod", instance="a", queue="failing"}', values: "0+398x20"}
       - {series: 'holdfast_queue_acked_total{job="prod", instance="a", queue="failing"}', values: "0+2x20"}
-      - {series: 'holdfast_queue_retrying{job="prod", instance="a", queue="later"}', values: "180x20"}
+      - {series: 'holdfast_queue_retrying{job="prod", instance="a", queue="later"}', values: "0x20"}
+      - {series: 'holdfast_queue_postponed{job="prod", instance="a", queue="later"}', values: "180x20"}
       - {series: 'holdfast_queue_received_total{job="prod", instance="a", queue="later"}', values: "0+180x20"}
       - {series: 'holdfast_queue_failed_total{job="prod", instance="a", queue="later"}', values: "0x20"}
       - {series: 'holdfast_queue_acked_total{job="prod", instance="a", queue="later"}', values: "0x20"}

@@ -79,6 +79,7 @@ struct tally {
     uint64_t acked, acked_bytes;
     uint64_t side_bytes;
     uint64_t retrying; /* records of the current floor */
+    uint64_t postponed;
     struct queue_amount awaiting_deletion;
 };
 
@@ -319,6 +320,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     t->ready += state == MESSAGE_READY;
     t->leased += state == MESSAGE_LEASED;
     t->scheduled += state == MESSAGE_SCHEDULED;
+    t->postponed += state == MESSAGE_SCHEDULED && standing_counts_as_postponed(&slot);
     t->parked += state == MESSAGE_PARKED;
     t->bytes += slot.bytes;
     if (slot_awaits_deletion(&slot)) {
@@ -1021,6 +1023,9 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
         return wrong(v, "queue %u is charged %llu bytes for fields and errors, but has %llu",
                      q->number, (unsigned long long)q->side_bytes,
                      (unsigned long long)t->side_bytes);
+    }
+    if (q->postponed != t->postponed) {
+        return wrong(v, "queue %u miscounts its postponed messages", q->number);
     }
     if (q->retrying != t->retrying) {
         return wrong(v, "queue %u counts %llu retries, but lists %llu", q->number,

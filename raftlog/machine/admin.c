@@ -336,6 +336,7 @@ static uint64_t raise_floor(struct machine *m, struct queue *q, uint64_t floor_i
     q->leased = 0;
     q->scheduled = 0;
     q->retrying = 0;
+    q->postponed = 0;
     q->parked = 0;
     q->awaiting_deletion = (struct queue_amount){0};
     q->bytes = 0;

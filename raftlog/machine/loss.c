@@ -216,7 +216,8 @@ static struct loss loss_by_retention(struct count *c)
     found += count_requeued(c);
     found += count_lane(c, LANE_LEASE);
     /* A message that was never delivered has no age before it is due. */
-    if (q->received > 0 || q->retrying > 0 || q->scheduled < STEP(LOSS_COUNTED)) {
+    if (q->received > 0 || queue_between_attempts(q) > 0 ||
+        q->scheduled < STEP(LOSS_COUNTED)) {
         found += count_lane(c, LANE_SCHEDULED);
     }
     return walked(c, found, backfill_messages_with_lag(c->m, q), MESSAGES);

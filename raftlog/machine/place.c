@@ -180,6 +180,9 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
         slot->position_ms = slot_first_position_ms(slot);
         slot->first_position_ms = 0;
     }
+    if (place.state == MESSAGE_SCHEDULED) {
+        standing_record_postponement(m->level, slot);
+    }
     if (slot->part != PART_NONE) {
         part_enters(m, id, slot, place.state);
     }
@@ -224,6 +227,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
         due_put(m, q, LANE_SCHEDULED, place.due_ms, id, value);
         plan_add(m, q, place.due_ms);
         retrying_enter(m, q, id, slot, place.due_ms);
+        q->postponed += standing_counts_as_postponed(slot);
         break;
     default:
         store_put(m->store, TREE_PARKED,
@@ -317,8 +321,9 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         const int64_t due_ms = bytes_get_i64(key.data + 5);
         struct slot slot;
 
-        if (q->retrying > 0 && place_slot(m, value, &slot) &&
+        if (queue_between_attempts(q) > 0 && place_slot(m, value, &slot) &&
             standing_is_between_attempts(&slot)) {
+            q->postponed -= standing_counts_as_postponed(&slot);
             retrying_leave(m, q, bytes_get_u64(key.data + 13), due_ms);
         }
         plan_remove(m, q, due_ms);

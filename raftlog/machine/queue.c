@@ -173,7 +173,7 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
     bytes_put_u64(at + 384, q->bundle_bytes);
     if (q->finished_job_bytes != 0 || q->ended_bundle_bytes != 0 || q->unused_mark != 0 ||
         q->indexed_lease_id != 0 || q->backfill.history != 0 ||
-        q->awaiting_deletion.messages != 0) {
+        q->awaiting_deletion.messages != 0 || q->postponed != 0) {
         bytes_put_u64(at + 392, q->finished_job_bytes);
         bytes_put_u64(at + 400, q->ended_bundle_bytes);
         bytes_put_i64(at + 408, q->unused_ms);
@@ -183,7 +183,8 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
         backfill_encode(&q->backfill, at);
         bytes_put_u64(at + 536, q->awaiting_deletion.messages);
         bytes_put_u64(at + 544, q->awaiting_deletion.bytes);
-        if (q->awaiting_deletion.messages != 0) {
+        bytes_put_u64(at + 552, q->postponed);
+        if (q->awaiting_deletion.messages != 0 || q->postponed != 0) {
             return QUEUE_HOT_BYTES_MAX;
         }
         return q->backfill.history != 0 ? QUEUE_HOT_BACKFILL_BYTES : QUEUE_HOT_USE_BYTES;
@@ -225,6 +226,7 @@ static void tail_decode(struct queue *q, struct slice hot)
     if (hot.len >= QUEUE_HOT_BYTES_MAX) {
         q->awaiting_deletion.messages = bytes_get_u64(hot.data + 536);
         q->awaiting_deletion.bytes = bytes_get_u64(hot.data + 544);
+        q->postponed = bytes_get_u64(hot.data + 552);
     }
 }
 

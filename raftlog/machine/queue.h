@@ -33,6 +33,7 @@
  *   424  i64 deadline   432  u64 id: the cursor of place_index_leases
  *   440  the members of struct queue_backfill, in their order
  *   536  u64 parked messages that only await their deletion   544  u64 their bytes (message.h)
+ *   552  u64 scheduled messages that are postponed (standing.h)
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -90,7 +91,7 @@ enum lane {
 #define QUEUE_HOT_CHARGE_BYTES 392u
 #define QUEUE_HOT_USE_BYTES  440u
 #define QUEUE_HOT_BACKFILL_BYTES 536U
-#define QUEUE_HOT_BYTES_MAX  552u
+#define QUEUE_HOT_BYTES_MAX  560u
 
 static inline bool queue_is_hot_length(size_t len)
 {
@@ -204,6 +205,7 @@ struct queue {
     uint64_t acked_bytes;
     uint64_t side_bytes; /* The sum of charge_of_slot over its live and acked messages. */
     uint64_t retrying; /* lease/retrying.h */
+    uint64_t postponed; /* See standing_counts_as_postponed. */
     uint64_t displaced; /* displace.h */
     int64_t old_delay_until_ms; /* lease/group_delay.h */
     uint64_t active; /* lease/active.h */
@@ -281,6 +283,12 @@ static inline const char *queue_noun(const struct queue *q)
 static inline uint64_t queue_messages(const struct queue *q)
 {
     return q->ready + q->leased + q->scheduled + q->parked;
+}
+
+/* The scheduled messages that a consumer has had, and will get again. */
+static inline uint64_t queue_between_attempts(const struct queue *q)
+{
+    return q->retrying + q->postponed;
 }
 
 /* What counts towards max_messages and max_bytes. */

@@ -304,6 +304,7 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->leased = q->leased;
     info->scheduled = q->scheduled;
     info->retrying = q->retrying;
+    info->postponed = q->postponed;
     info->parked = q->parked;
     info->parked_expired = q->awaiting_deletion.messages;
     info->parked_expired_bytes = q->awaiting_deletion.bytes;

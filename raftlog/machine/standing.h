@@ -61,6 +61,13 @@ static inline bool standing_is_between_attempts(const struct slot *slot)
     return (slot->flags & SLOT_RETRY) != 0;
 }
 
+/* Whether a scheduled message counts in `postponed` of its queue. One that was postponed below
+ * level 11 counts in `retrying` instead. */
+static inline bool standing_counts_as_postponed(const struct slot *slot)
+{
+    return standing_is_between_attempts(slot) && slot->cause == CAUSE_NO_FAILURE;
+}
+
 /* Whether its last lease has expired, so that the holder may still extend it. */
 static inline bool standing_has_lapsed(const struct slot *slot)
 {
@@ -100,6 +107,15 @@ static inline void standing_start_anew(struct slot *slot)
 static inline void standing_begin_wait(struct slot *slot)
 {
     slot->flags |= SLOT_RETRY;
+}
+
+/* It is about to be scheduled. A postponed job has no cause yet if it was released as undelivered, or
+ * below level 11. */
+static inline void standing_record_postponement(uint32_t level, struct slot *slot)
+{
+    if (standing_of(level, MESSAGE_SCHEDULED, slot) == STANDING_POSTPONED) {
+        standing_set_cause(level, slot, CAUSE_NO_FAILURE);
+    }
 }
 
 static inline void standing_end_wait(struct slot *slot)

@@ -230,7 +230,7 @@ class Stalls(Scene):
     def test_a_handler_always_postpones_its_job(self) -> None:
         holdfast("send mail --lines", stdin="job\n" * 20)
         stop_worker = self.work(lambda _: {"kind": "release", "delay": "1s"})
-        self.await_sample("holdfast_queue_retrying", lambda jobs: jobs >= 10)
+        self.await_sample("holdfast_queue_postponed", lambda jobs: jobs >= 10)
         self.watch(20 * MINUTE, 15)
         self.fires("HoldfastRetriesPileUp", queue="mail", cause="postponements")
         stop_worker()

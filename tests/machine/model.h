@@ -142,7 +142,7 @@ struct model_message {
     uint32_t priority, deliveries, failures, epoch, version;
     uint32_t keys; /* one bit each: k0, k1, ... */
     bool retry;         /* it was scheduled at the end of a delivery */
-    bool is_old_retry;  /* that happened below level 11 */
+    bool is_old_retry;  /* it was last scheduled below level 11 */
     bool lapsed, repeated;
     bool is_set_aside;
     bool ttl_has_ended; /* through a gap; it counts only while it has an expiry */

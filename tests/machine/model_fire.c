@@ -172,7 +172,6 @@ static void lapse(struct model *m, struct model_message *msg)
 
         due_ms = crashes && rested_ms > due_ms ? rested_ms : due_ms;
         msg->retry = due_ms > m->now_ms;
-        msg->is_old_retry = m->level < 11;
         msg->due_ms = msg->retry ? due_ms : 0;
         ended = *msg;
         if (!msg->retry) {

@@ -216,6 +216,7 @@ void model_enter(struct model *m, struct model_message *msg, enum message_state 
     msg->is_changed = true;
     msg->misses = 0;
     msg->listed = m->level >= 5;
+    msg->is_old_retry = m->level < 11;
     msg->stranded = msg->stranded && state == MESSAGE_PARKED;
     model_group_review(m, msg->queue, msg->group);
 }

@@ -467,6 +467,7 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
     uint64_t acked;
     uint64_t bytes;
     uint64_t retrying = 0;
+    uint64_t postponed = 0;
     uint64_t recurring = 0;
 
     for (uint32_t i = 0; i < m->count; i++) {
@@ -474,6 +475,8 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
 
         retrying += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
                     msg->listed && (msg->is_old_retry || model_last_attempt_failed(m, msg));
+        postponed += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
+                     !msg->is_old_retry && !model_last_attempt_failed(m, msg);
     }
     for (uint32_t i = 0; i < m->recur_count; i++) {
         recurring += m->recurs[i].queue == queue;
@@ -486,6 +489,10 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
     }
     if (info->lag != q->backfill.lag || info->may_rest != q->backfill.may_rest) {
         return model_differ(m, "%s shows the wrong lag, or whether it may rest", q->name);
+    }
+    if (info->postponed != postponed) {
+        return model_differ(m, "%s counts %llu postponed messages, should be %llu", q->name,
+                            (unsigned long long)info->postponed, (unsigned long long)postponed);
     }
     if (info->retrying != retrying) {
         return model_differ(m, "%s counts %llu retries, should be %llu", q->name,

@@ -220,7 +220,6 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     if (wait > 0) {
         msg->due_ms = m->now_ms + wait;
         msg->retry = true;
-        msg->is_old_retry = m->level < 11;
     } else if (has_failed) {
         model_wait_turn(m, msg, m->now_ms);
     }

@@ -7742,6 +7742,8 @@ type QueueInfo struct {
 	ParkedExpired uint64
 	// ParkedExpiredBytes: their part of bytes.
 	ParkedExpiredBytes uint64
+	// Postponed: how many of scheduled a consumer has released with a delay.
+	Postponed uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -7926,6 +7928,10 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 987)
 		e.uint(r.ParkedExpiredBytes)
 	}
+	if r.Postponed != 0 {
+		e.field(&m, 988)
+		e.uint(r.Postponed)
+	}
 	e.endRecord(m)
 }
 
@@ -8022,6 +8028,8 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.ParkedExpired = d.uint()
 		case 987:
 			r.ParkedExpiredBytes = d.uint()
+		case 988:
+			r.Postponed = d.uint()
 		default:
 			d.skip()
 		}

@@ -2018,6 +2018,8 @@ export interface QueueInfo {
   parkedExpired: number;
   /** their part of `bytes` */
   parkedExpiredBytes: number;
+  /** how many of `scheduled` a consumer has released with a delay */
+  postponed: number;
 }
 
 export interface QueueListReply {

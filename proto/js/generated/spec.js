@@ -1422,6 +1422,7 @@ const queueInfoRecord = {
   recurring: { number: 531, type: "uint" },
   parkedExpired: { number: 986, type: "uint" },
   parkedExpiredBytes: { number: 987, type: "uint" },
+  postponed: { number: 988, type: "uint" },
   [BLANK]: () => ({
     attributes: {},
     name: "",
@@ -1468,6 +1469,7 @@ const queueInfoRecord = {
     recurring: 0,
     parkedExpired: 0,
     parkedExpiredBytes: 0,
+    postponed: 0,
   }),
 };
 

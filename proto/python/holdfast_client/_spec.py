@@ -563,6 +563,7 @@ class Field:
     TOKEN_EXPIRES_AT: Final = 985
     PARKED_EXPIRED: Final = 986
     PARKED_EXPIRED_BYTES: Final = 987
+    POSTPONED: Final = 988
 
 
 class Limit:

@@ -1211,6 +1211,8 @@ class QueueInfo:
     """how many of `parked` have expired in an outage"""
     parked_expired_bytes: int
     """their part of `bytes`"""
+    postponed: int
+    """how many of `scheduled` a consumer has released with a delay"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1260,6 +1262,7 @@ class QueueInfo:
             recurring=fields.get(531, 0),
             parked_expired=fields.get(986, 0),
             parked_expired_bytes=fields.get(987, 0),
+            postponed=fields.get(988, 0),
         )
 
 

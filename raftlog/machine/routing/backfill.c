@@ -281,7 +281,7 @@ int64_t backfill_barrier_ms(struct machine *m, const struct queue *q)
 void backfill_note_barred(struct machine *m, struct queue *q)
 {
     const bool is_idle =
-        q->leased == 0 && q->retrying == 0 && q->rate.groups_waiting == 0;
+        q->leased == 0 && queue_between_attempts(q) == 0 && q->rate.groups_waiting == 0;
 
     if (is_idle && group_state_of(q) == GROUP_WAITING &&
         !group_state_has(q, GROUP_STUCK)) {
@@ -838,7 +838,8 @@ void backfill_start_from_first(struct machine *m, struct queue *q)
     const struct queue *history = topic_history_find(m, topic_of(q));
     const bool was_reset = q->backfill.due_from_ms != 0;
     /* A new copy replaces only a waiting one, so a message that is in progress would come twice. */
-    const bool is_in_progress = q->leased > 0 || q->retrying > 0 || q->parked > 0;
+    const bool is_in_progress =
+        q->leased > 0 || queue_between_attempts(q) > 0 || q->parked > 0;
     const bool is_unused =
         !was_reset && !is_in_progress && queue_messages(q) == q->sent && q->purged == 0;
 

@@ -455,6 +455,14 @@ class Lookups(unittest.TestCase):
         words = ["holdfast", "group", "reset", self.topic, "g", "--to", "2020-01-01T00:00:00Z"]
         self.assertIn(f"the history of {self.topic} begins at", subprocess.getoutput(" ".join(words)))
 
+    def test_a_reset_to_now_skips_postponed_messages_but_no_delayed_one(self) -> None:
+        self.send("postponed")
+        consume(self.queue, "release", delay="1h")
+        cli("send", self.queue, "delayed", "--delay", "1h")
+        time.sleep(0.002)  # The messages must be older than the reset's millisecond.
+        [result] = rows("group", "reset", self.topic, "g", "--to", "now", "--skip-older")
+        self.assertEqual((result["skipped"], count(self.queue, "postponed"), count(self.queue, "scheduled")), (1, 0, 1))
+
     def test_a_reset_keeps_the_retry_of_a_message_that_was_due_later(self) -> None:
         cli("queue", "set", self.queue, "retain_acked=1h")
         cli("send", self.queue, "due later", "--delay", "1h", "--key", "later")

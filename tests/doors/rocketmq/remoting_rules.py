@@ -468,7 +468,7 @@ class Rules(unittest.TestCase):
 
     def test_a_group_whose_messages_may_be_held_up_is_not_listed_as_absent(self) -> None:
         settings = {"keeps": ["label.rocketmq.unmatched=keep"], "limited": ["rate=1", "rate_period=1h"]}
-        for group in "ended", "keeps", "limited", "parked", "retries", "works":
+        for group in "ended", "keeps", "limited", "parked", "postponed", "retries", "works":
             cli("group", "create", self.topic, group, *settings.get(group, []))
         cli("queue", "set", self.topic + ":retries", "retry=fixed", "retry_initial=1h")
         self.send("a", "b")
@@ -476,6 +476,8 @@ class Rules(unittest.TestCase):
             received = json.loads(cli("receive", f"{self.topic}:{group}", "--json"))
             if verb is not None:
                 cli(verb, f"{self.topic}:{group}", received["receipt"])
+        received = json.loads(cli("receive", f"{self.topic}:postponed", "--json"))
+        cli("release", f"{self.topic}:postponed", received["receipt"], "--delay", "1h")
         self.assertEqual(cli("group", "absent", self.topic), "")
         listed = cli("group", "absent", self.topic, "--for", "0s", "--json").splitlines()
         self.assertEqual([json.loads(line)["group"] for line in listed], ["ended"])

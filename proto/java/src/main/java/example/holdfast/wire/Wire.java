@@ -9071,13 +9071,18 @@ public final class Wire {
         public long parkedExpiredBytes() { return parkedExpiredBytes == null ? 0 : parkedExpiredBytes; }
         public QueueInfo parkedExpiredBytes(long value) { parkedExpiredBytes = value; return this; }
 
+        Long postponed;
+        /** How many of scheduled a consumer has released with a delay. */
+        public long postponed() { return postponed == null ? 0 : postponed; }
+        public QueueInfo postponed(long value) { postponed = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
                 frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest, formerDeadLetter,
-                recurring, parkedExpired, parkedExpiredBytes});
+                recurring, parkedExpired, parkedExpiredBytes, postponed});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -9123,6 +9128,7 @@ public final class Wire {
             out.unsigned(531, recurring);
             out.unsigned(986, parkedExpired);
             out.unsigned(987, parkedExpiredBytes);
+            out.unsigned(988, postponed);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9172,6 +9178,7 @@ public final class Wire {
                 case 531 -> recurring = in.unsigned();
                 case 986 -> parkedExpired = in.unsigned();
                 case 987 -> parkedExpiredBytes = in.unsigned();
+                case 988 -> postponed = in.unsigned();
                 default -> in.skip();
             }
         }
