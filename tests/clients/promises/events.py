@@ -115,7 +115,7 @@ def poison_job(app: Application) -> None:
     """A job kills its worker in its first two runs. Afterwards it only fails."""
     if (name := app.send_alone("mail", "poison")) is None:
         return
-    for _ in range(min(2, app.limits()["max_failures"])):
+    for _ in range(min(2, app.limits().get("max_failures", 2))):
         allow_time_for(lambda: name in app.running_jobs(), RETURN_S)
         if received := app.running_jobs().get(name):
             app.note(Handled("app-mail", received["id"], name, False))
