@@ -371,10 +371,13 @@ static int skip_older_attempts(struct tool *t, struct group *g, int64_t before_m
     if (hf_queue_show(g->client, g->queue, &shown, &g->error) != HF_OK) {
         return tool_refused(t, g->queue, &g->error);
     }
-    const bool has_postponed = tool_queue_info(shown, 0)->postponed > 0;
+    /* A message that was postponed below level 11 counts as retrying, but is not listed as such. */
+    const bool may_have_postponed =
+        tool_queue_info(shown, 0)->postponed > 0 || hf_queue_retrying(shown, 0) > 0;
 
     hf_queues_free(shown);
-    return has_postponed ? skip_older_postponed(t, g, before_ms, count) : TOOL_DONE;
+    return may_have_postponed ? skip_older_postponed(t, g, before_ms, count)
+                              : TOOL_DONE;
 }
 
 /* Returns 0 if the history is empty, or the cluster cannot tell. */
