@@ -797,7 +797,8 @@ static void say_all(struct words *w)
         say_subject(w);
         say(w, " is ");
         say_state(w, &w->e->message);
-        if (is_of_queue(w) && w->e->message.retry && w->e->peers > 1) {
+        if (is_of_queue(w) && w->e->message.retry && !w->e->message.is_postponed &&
+            w->e->peers > 1) {
             say_command(w, ". To see the errors of all retries, run ",
                         "failed list --retrying", (struct message_id){0});
         } else {

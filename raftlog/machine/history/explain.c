@@ -74,6 +74,8 @@ static bool describe(struct explaining *x, struct message_id id, struct lookup *
         .id = machine_message_id(x->m, message.sent_ms, id.low),
         .state = found->place.state,
         .retry = standing_is_between_attempts(&found->slot),
+        .is_postponed = standing_of(x->m->level, found->place.state, &found->slot) ==
+                        STANDING_POSTPONED,
         .awaits_deletion = slot_awaits_deletion(&found->slot),
         .failures = found->slot.failures,
         .due_ms = found->place.due_ms,

@@ -54,6 +54,8 @@ struct explain_message {
     struct message_id id;
     enum message_state state;
     bool retry;
+    bool
+        is_postponed; /* The `failed` commands do not select it, although `retry` is set. */
     bool awaits_deletion; /* See slot_awaits_deletion. */
     uint32_t failures;
     /* The deadline of a leased message, or the due time of a scheduled one. 0 if unknown. */

@@ -78,6 +78,14 @@ def retrying(q):
     )
 
 
+@situation("retrying")
+def postponed_jobs_are_not_among_the_failed_ones(q):
+    q.call("SEND", entries=[{"body": "x"}] * 2)
+    first = q.settle("release", delay="10m")
+    q.settle("release", delay="30m")
+    return {}, f"first of 2 scheduled messages.*schedule fire {q.name} {first}", {}
+
+
 @situation("behind_group")
 def behind_a_retry(q):
     q.send(group="other")
