@@ -64,6 +64,16 @@ exports.an_unreachable_endpoint_is_not_shown_as_healthy = async (reader) => {
   await call("push-remove", { queue });
 };
 
+exports.a_busy_endpoint_is_not_shown_as_healthy = async (reader) => {
+  const queue = "many/0073";
+  const { url, server } = await endpoint(() => [429, "busy", { "Retry-After": "3600" }]);
+  await call("push-set", { queue, attributes: { url } });
+  await fill(queue, 1);
+  await reader.open(`queue/${queue}?tab=push`, "has 1 postponed message");
+  await call("push-remove", { queue });
+  server.close();
+};
+
 exports.a_queue_at_its_rate_says_how_long_it_takes = async (reader) => {
   const queue = "many/0071";
   await call("queue-set", { queue, attributes: { rate: 2, rate_period: "1h", lease: "1h" } });

@@ -148,12 +148,18 @@ const hasFailed = (one) => ["fail", "reject"].includes(one?.outcome);
 const errorOf = ({ status, reason }) => reason || `HTTP ${status}`;
 
 /** Failures of single messages leave the target active. `tries` are this gateway's requests, the latest first. */
-function activeNotice({ retrying }, [latest]) {
+function activeNotice({ retrying, postponed }, [latest]) {
   if (hasFailed(latest)) {
     return notice("warn", `Push is sending, but the last request failed: ${errorOf(latest)}`);
   }
   if (retrying) {
     return notice("warn", `Push is sending, but has ${some(retrying, "failed message")} waiting for a retry.`);
+  }
+  if (postponed) {
+    return notice(
+      "warn",
+      `Push is sending, but has ${some(postponed, "postponed message")} waiting for another attempt.`,
+    );
   }
   return notice(latest?.outcome === "ack" ? "good" : "", "Push is active.");
 }
