@@ -324,8 +324,11 @@ int tool_job_retry(struct tool *t)
     } else {
         fprintf(stderr,
                 "holdfast: job retry: the job is %s: only a job that is dead or "
-                "retrying can be retried\n",
-                tool_job_state_name(job->state));
+                "retrying can be retried%s\n",
+                tool_job_state_name(job->state),
+                job->state == HF_JOB_WAITING && job->due_ms != 0
+                    ? "; 'holdfast schedule fire' delivers it now"
+                    : "");
     }
     hf_jobs_free(answer);
     return rc;

@@ -195,6 +195,10 @@ static void print_counters(const struct hf_queues *queues, size_t i)
         printf("  waiting for a retry: %" PRIu64 " (see 'holdfast peek --state retrying')\n",
                hf_queue_retrying(queues, i));
     }
+    if (tool_queue_info(queues, i)->postponed > 0) {
+        printf("  postponed by a consumer: %" PRIu64 " (see 'holdfast schedule list')\n",
+               tool_queue_info(queues, i)->postponed);
+    }
     if (tool_queue_info(queues, i)->lag > 0) {
         printf("  still in the history of its topic: %" PRIu64 "\n", tool_queue_info(queues, i)->lag);
     }
