@@ -559,9 +559,9 @@ static void bring(struct machine *m, const struct redrive *r, struct queue *q,
     }
 }
 
-/* A message of the source under the cursor of its place. Returns what it cost. */
-static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
-                     const struct next *next, struct slot *slot)
+/* A message of the source under the cursor of its place. */
+static void take(struct machine *m, struct redrive *r, struct queue *q,
+                 const struct next *next, struct slot *slot)
 {
     static const char *const obstacles[] = {
         [ADMIT_FROZEN] = "queue %s is frozen: redrive again when it is thawed",
@@ -591,14 +591,13 @@ static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
     }
     if (to == NULL) {
         r->failed++;
-        return 1;
+        return;
     }
     if (!r->dry_run) {
         bring(m, r, q, to, next, slot);
         r->moved++;
         m->chain = machine_mix(m->chain, id);
     }
-    return 1;
 }
 
 static bool is_wanted(struct machine *m, const struct redrive *r, uint64_t id)
@@ -798,6 +797,9 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
     if (next.left_over) {
         return true;
     }
+    if (next.stage == STAGE_READY && follows_tags(m, r)) {
+        *cost += redrive_filter_cost(r->filter_len);
+    }
     const bool is_purged = place_is_purged(q, next.id, &slot);
     const bool has_expired =
         !is_purged && next.stage != STAGE_SCHEDULED && place_is_expired(m, q, &slot);
@@ -814,11 +816,9 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
         *cost += place_expire(m, q, next.id, &slot) / 16;
     } else if ((slot.arrival != 0 ? slot.arrival : next.id) < r->before &&
                is_wanted(m, r, next.id)) {
-        *cost = take(m, r, q, &next, &slot) + keys_cost(m, next.id, &slot);
+        take(m, r, q, &next, &slot);
+        *cost += keys_cost(m, next.id, &slot);
         r->credit -= is_paced(r) ? MESSAGE : 0;
-    }
-    if (next.stage == STAGE_READY && follows_tags(m, r)) {
-        *cost += redrive_filter_cost(r->filter_len);
     }
     return true;
 }

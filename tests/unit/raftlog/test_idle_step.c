@@ -124,6 +124,33 @@ static void a_dry_run_neither_counts_nor_sweeps_what_was_purged(void **state)
     assert_int_equal(count_move(r).matched, 1);
 }
 
+/* Each message takes a seek for every tag of the filter, whether it is counted or not. */
+static void a_dry_run_with_many_tags_passes_few_purged_messages_in_a_step(void **state)
+{
+    const struct op_request purge = {.op = OP_QUEUE_PURGE,
+                                     .queue_purge.queue = slice_text("q")};
+    struct op_request redrive = {
+        .op = OP_REDRIVE_START,
+        .redrive_start = {.queue = slice_text("q"), .dry_run = true, .in_steps = true}};
+    char filter[LIMIT_FILTER];
+    struct rig *r = *state;
+    struct op_reply reply;
+
+    for (size_t i = 0; i < sizeof filter; i++) {
+        filter[i] = "a||"[i % 3];
+    }
+    redrive.redrive_start.filter = slice_of(filter, sizeof filter);
+    for (uint32_t i = 0; i < 100; i++) {
+        (void)send_one(
+            r, "q",
+            (struct op_send_entry){.body = slice_text("x"), .tag = slice_text("a")});
+    }
+    assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
+    assert_true(answer(r, &redrive, &reply));
+    assert_int_equal(reply.error.status, HF_OK);
+    assert_int_not_equal(reply.redrive_list.cursor.len, 0);
+}
+
 static void a_dry_run_sees_the_time_that_has_passed_since_the_last_entry(void **state)
 {
     struct rig *r = *state;
@@ -159,6 +186,7 @@ int main(void)
         TEST(a_purge_by_group_is_idle_exactly_if_it_removes_nothing),
         TEST(so_is_a_purge_by_tag),
         TEST(a_dry_run_neither_counts_nor_sweeps_what_was_purged),
+        TEST(a_dry_run_with_many_tags_passes_few_purged_messages_in_a_step),
         TEST(a_dry_run_sees_the_time_that_has_passed_since_the_last_entry),
         TEST(a_dry_run_rejects_a_foreign_cursor),
     };
