@@ -505,9 +505,9 @@ static void a_group_gets_the_history_later_if_it_is_still_unused(void **state)
     }
 }
 
-static void a_message_in_progress_is_not_copied_again_with_the_history(void **state)
+/* A group that has begun after the first messages of the history, and has one ready message. */
+static struct group join_late(void)
 {
-    (void)state;
     (void)join_as(9, (struct op_topic_subscribe){0});
     (void)publish(10);
     pass(4 * DAY_MS);
@@ -516,7 +516,38 @@ static void a_message_in_progress_is_not_copied_again_with_the_history(void **st
 
     pass(1);
     (void)publish(1);
+    return g;
+}
+
+static void a_message_in_progress_is_not_copied_again_with_the_history(void **state)
+{
+    const struct group g = join_late();
+
+    (void)state;
     assert_int_equal(rig_receive(&w.rig, g.queue, 1)->count, 1);
+    ask_for_first(&g);
+    pass(1000);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->sent, 1);
+}
+
+static void postpone_one(const struct group *g)
+{
+    const struct op_receive_reply *got = rig_receive(&w.rig, g->queue, 1);
+
+    assert_int_equal(got->count, 1);
+    assert_int_equal(
+        rig_settle(&w.rig, g->queue, SETTLE_RELEASE, got->messages[0].receipt, 60000)
+            ->error.status,
+        HF_OK);
+    assert_int_equal(rig_stats(&w.rig, g->queue)->postponed, 1);
+}
+
+static void a_postponed_message_is_not_copied_again_with_the_history(void **state)
+{
+    const struct group g = join_late();
+
+    (void)state;
+    postpone_one(&g);
     ask_for_first(&g);
     pass(1000);
     assert_int_equal(rig_stats(&w.rig, g.queue)->sent, 1);
@@ -1003,6 +1034,26 @@ static void an_urgent_new_message_does_not_stop_a_reset(void **state)
     drain(&g);
 }
 
+/* A stuck group copies beyond its limits. This one only waits for its consumer. */
+static void a_group_with_a_postponed_message_is_not_stuck_at_its_barrier(void **state)
+{
+    struct group g = fill_after_consuming();
+
+    (void)state;
+    postpone_one(&g);
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 21), HF_OK);
+    MUST(SEND, send, .queue = slice_text(g.queue), .count = 1,
+         .entries =
+             &(struct op_send_entry){.body = slice_text("urgent"), .priority = 1});
+    reset(&g, 0);
+    pass(1);
+    const uint64_t copied = rig_stats(&w.rig, g.queue)->sent;
+
+    assert_int_equal(consume(&g, 1), 0);
+    pass(1);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->sent, copied);
+}
+
 /* ---- publishes with a delay ---- */
 
 static void a_reset_selects_delayed_messages_by_their_due_time(void **state)
@@ -1082,6 +1133,7 @@ int main(int argc, char **argv)
         RULE(on_an_old_topic_a_group_starts_where_its_consumer_asks),
         RULE(a_group_gets_the_history_later_if_it_is_still_unused),
         RULE(a_message_in_progress_is_not_copied_again_with_the_history),
+        RULE(a_postponed_message_is_not_copied_again_with_the_history),
         cmocka_unit_test(a_blocked_key_does_not_stop_the_copying_from_level_9),
         cmocka_unit_test(one_message_of_the_history_is_replayed_from_level_10),
         cmocka_unit_test(the_history_keeps_the_rank_0_from_level_11),
@@ -1104,6 +1156,7 @@ int main(int argc, char **argv)
         RULE(a_full_group_is_reset_in_order_and_in_small_steps),
         RULE(a_reset_keeps_the_order_in_a_full_budget),
         RULE(an_urgent_new_message_does_not_stop_a_reset),
+        RULE(a_group_with_a_postponed_message_is_not_stuck_at_its_barrier),
         RULE(a_reset_selects_delayed_messages_by_their_due_time),
         RULE(an_unsubscribed_group_keeps_its_lag_and_gets_nothing_later),
     };
