@@ -4,6 +4,7 @@
  * of the preloads themselves do not count, because a node runs them on other threads. */
 #include "proto/pack.h"
 #include "raftlog/machine/preload/plan.h"
+#include "raftlog/machine/session.h"
 #include "raftlog/store/page_tree.h"
 #include "tests/lib/cold.h"
 #include "tests/lib/test.h"
@@ -548,6 +549,51 @@ static void a_cached_queue_is_examined_only_now_and_then(void **state)
     assert_int_equal(plan.requests.taken, 4);
 }
 
+/* Returns how often the next `count` sends of the session have waited for a preload. */
+static unsigned waits_of_sends(struct rig *r, struct op_request *send, unsigned count)
+{
+    const unsigned before = preload_rounds;
+
+    for (unsigned i = 0; i < count; i++) {
+        send->send.sequence++;
+        assert_int_equal(rig_apply(r, send)->error.status, HF_OK);
+        rig_fresh(r);
+    }
+    return preload_rounds - before;
+}
+
+/* The preloads are slower than the producer: one finishes only when a command waits for it. */
+static void preload_only_for_waits(struct rig *r, struct slice entry)
+{
+    if (preload_plan_entry(&plan, r->machine, entry, true) != 0) {
+        preload(r, entry);
+    }
+}
+
+static void
+a_fast_producer_does_not_wait_for_the_results_that_it_has_just_written(void **state)
+{
+    const struct slice session = slice_text("producer session");
+    const struct op_request open = {.op = OP_SESSION_OPEN,
+                                    .session_open.session = session};
+    struct rig *r = *state;
+    struct op_request send = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("q0"),
+                 .session = session,
+                 .epoch = rig_apply(r, &open)->session_open.epoch,
+                 .entries = &(struct op_send_entry){.body = slice_text("x")},
+                 .count = 1}};
+
+    fill(r, &(struct shape){.queues = 1, .body_bytes = 20000}, MESSAGES);
+    (void)waits_of_sends(r, &send, LIMIT_SESSION_WINDOW);
+    cold_reopen(r);
+    r->before_apply = preload_only_for_waits;
+    assert_int_not_equal(
+        waits_of_sends(r, &send, LIMIT_SESSION_WINDOW + 2 * SESSION_TRIM_STEP), 0);
+    assert_int_equal(waits_of_sends(r, &send, LIMIT_SESSION_WINDOW), 0);
+}
+
 static void statistics_read_no_index_after_sends_and_receives(void **state)
 {
     struct rig *r = *state;
@@ -658,6 +704,7 @@ int main(void)
         T(a_deletion_of_parked_messages_is_preloaded),
         T(the_expiry_of_acked_messages_is_preloaded),
         T(a_cached_queue_is_examined_only_now_and_then),
+        T(a_fast_producer_does_not_wait_for_the_results_that_it_has_just_written),
         T(statistics_read_no_index_after_sends_and_receives),
         T(a_walk_reads_in_large_pieces_and_leaves_the_cache_as_it_was),
         T(a_preload_outlives_its_store),
