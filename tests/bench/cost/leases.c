@@ -107,32 +107,10 @@ static void cancel_receives(void)
     }
 }
 
-/* Without reasons, so that the bytes of the requests do not close the entry. */
-static void add_settles(struct slice queue, enum settle_kind kind,
-                        struct op_settle_entry *entries, uint32_t count, uint32_t each)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        entries[i].reason = (struct slice){0};
-    }
-    for (uint32_t i = 0; i < count && scene_has_room(); i += each) {
-        scene_add(REQUEST(SETTLE, settle, .queue = queue, .kind = kind,
-                          .entries = entries + i, .count = each));
-    }
-}
-
 static void reject_dead_letters(void)
 {
-    const struct slice dead = slice_text("dead");
-
-    scene_dead_letters(slice_text("q"), LIMIT_ENTRY_RECORDS);
-    scene_scatter_keys(dead);
-    scene_scatter_keys(scene_queue(slice_text("last"), ""));
-    (void)scene_apply(REQUEST(
-        QUEUE_SET, queue_set, .queue = dead,
-        .attributes = scene_settings("dead_letter=last on_group_dead=continue")));
-    add_settles(dead, SETTLE_REJECT,
-                scene_lease(dead, LIMIT_ENTRY_RECORDS, (struct op_receive){0}),
-                LIMIT_ENTRY_RECORDS, LIMIT_BATCH);
+    scene_add_settles(slice_text("dead"), SETTLE_REJECT, scene_lease_dead_letters(),
+                      LIMIT_ENTRY_RECORDS, LIMIT_BATCH, false);
 }
 
 static void settle_large(enum settle_kind kind)
@@ -142,9 +120,9 @@ static void settle_large(enum settle_kind kind)
     (void)scene_send(
         queue, SCENE_LARGE_MESSAGES,
         (struct shape){.body_bytes = LIMIT_MESSAGE_BYTES, .own_retry = true});
-    add_settles(queue, kind,
-                scene_lease(queue, SCENE_LARGE_MESSAGES, (struct op_receive){0}),
-                SCENE_LARGE_MESSAGES, SCENE_LARGE_MESSAGES);
+    scene_add_settles(queue, kind,
+                      scene_lease(queue, SCENE_LARGE_MESSAGES, (struct op_receive){0}),
+                      SCENE_LARGE_MESSAGES, SCENE_LARGE_MESSAGES, false);
 }
 
 static void ack_large(void)
@@ -162,9 +140,10 @@ static void fail_long_run(void)
     const struct slice queue = scene_queue(slice_text("q"), "");
 
     (void)scene_send(queue, LONG_RUN, (struct shape){0});
-    add_settles(queue, SETTLE_FAIL,
-                scene_lease(queue, LONG_RUN, (struct op_receive){.partitioned = true}),
-                1, 1);
+    scene_add_settles(
+        queue, SETTLE_FAIL,
+        scene_lease(queue, LONG_RUN, (struct op_receive){.partitioned = true}), 1, 1,
+        false);
 }
 
 /* The first message of each of 256 runs of 256 messages. */
@@ -184,7 +163,7 @@ static void fail_many_runs(void)
                                   .count = LIMIT_BATCH));
         firsts[g] = scene_lease(queue, LIMIT_BATCH, (struct op_receive){0})[0];
     }
-    add_settles(queue, SETTLE_FAIL, firsts, LIMIT_BATCH, LIMIT_BATCH);
+    scene_add_settles(queue, SETTLE_FAIL, firsts, LIMIT_BATCH, LIMIT_BATCH, false);
 }
 
 static void heartbeat_dead_letters(void)

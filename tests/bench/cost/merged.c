@@ -116,31 +116,10 @@ static void receive_partitioned(void)
 
 /* ---- settles ---- */
 
-/* Without reasons, so that the bytes of the requests do not close the entry. */
-static void add_settles(struct slice queue, enum settle_kind kind, uint32_t count)
-{
-    struct op_settle_entry *entries = scene_lease(queue, count, (struct op_receive){0});
-
-    for (uint32_t i = 0; i < count; i++) {
-        entries[i].reason = (struct slice){0};
-    }
-    for (uint32_t i = 0; i < count && scene_has_room(); i += MERGED_REQUESTS_MAX) {
-        scene_add(REQUEST(SETTLE, settle, .queue = queue, .kind = kind, .merged = true,
-                          .entries = entries + i, .count = MERGED_REQUESTS_MAX));
-    }
-}
-
 static void reject_dead_letters(void)
 {
-    const struct slice dead = slice_text("dead");
-
-    scene_dead_letters(slice_text("q"), LIMIT_ENTRY_RECORDS);
-    scene_scatter_keys(dead);
-    scene_scatter_keys(scene_queue(slice_text("last"), ""));
-    (void)scene_apply(REQUEST(
-        QUEUE_SET, queue_set, .queue = dead,
-        .attributes = scene_settings("dead_letter=last on_group_dead=continue")));
-    add_settles(dead, SETTLE_REJECT, LIMIT_ENTRY_RECORDS);
+    scene_add_settles(slice_text("dead"), SETTLE_REJECT, scene_lease_dead_letters(),
+                      LIMIT_ENTRY_RECORDS, MERGED_REQUESTS_MAX, true);
 }
 
 static void ack_large(void)
@@ -149,7 +128,9 @@ static void ack_large(void)
 
     (void)scene_send(queue, SCENE_LARGE_MESSAGES,
                      (struct shape){.body_bytes = LIMIT_MESSAGE_BYTES});
-    add_settles(queue, SETTLE_ACK, SCENE_LARGE_MESSAGES);
+    scene_add_settles(queue, SETTLE_ACK,
+                      scene_lease(queue, SCENE_LARGE_MESSAGES, (struct op_receive){0}),
+                      SCENE_LARGE_MESSAGES, MERGED_REQUESTS_MAX, true);
 }
 
 const struct scenario merged_scenarios[] = {

@@ -82,6 +82,19 @@ void scene_add(const struct op_request *request)
 }
 
 /* The leader cannot know how much is due in a queue, so its first FIRE weighs 1. */
+void scene_add_settles(struct slice queue, enum settle_kind kind,
+                       struct op_settle_entry *entries, uint32_t count, uint32_t each,
+                       bool is_merged)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        entries[i].reason = (struct slice){0};
+    }
+    for (uint32_t i = 0; i < count && scene_has_room(); i += each) {
+        scene_add(REQUEST(SETTLE, settle, .queue = queue, .kind = kind,
+                          .merged = is_merged, .entries = entries + i, .count = each));
+    }
+}
+
 void scene_add_fire_numbers(const uint32_t *numbers, uint32_t count)
 {
     uint8_t body[COMMAND_FIRE_BYTES(LIMIT_FIRE)];
@@ -361,6 +374,19 @@ void scene_dead_letters(struct slice queue, uint32_t count)
         scene_settle(queue, SETTLE_REJECT,
                      scene_lease(queue, count, (struct op_receive){0}), count);
     }
+}
+
+struct op_settle_entry *scene_lease_dead_letters(void)
+{
+    const struct slice dead = slice_text("dead");
+
+    scene_dead_letters(slice_text("q"), LIMIT_ENTRY_RECORDS);
+    scene_scatter_keys(dead);
+    scene_scatter_keys(scene_queue(slice_text("last"), ""));
+    (void)scene_apply(REQUEST(
+        QUEUE_SET, queue_set, .queue = dead,
+        .attributes = scene_settings("dead_letter=last on_group_dead=continue")));
+    return scene_lease(dead, LIMIT_ENTRY_RECORDS, (struct op_receive){0});
 }
 
 void scene_scatter_both(struct slice queue)

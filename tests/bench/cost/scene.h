@@ -51,6 +51,11 @@ void scene_open(uint32_t level);
 bool scene_has_room(void);
 /* Adds the command if the leader would. It may be a merged one (merged.h). */
 void scene_add(const struct op_request *request);
+/* Settles `count` leases in commands of `each`, as far as the entry has room. It removes their reasons,
+ * so that the bytes of the requests do not close the entry. */
+void scene_add_settles(struct slice queue, enum settle_kind kind,
+                       struct op_settle_entry *entries, uint32_t count, uint32_t each,
+                       bool is_merged);
 void scene_add_command(uint8_t type, struct slice body, uint32_t records);
 void scene_add_fire_numbers(const uint32_t *numbers, uint32_t count);
 /* Adds one FIRE for the queues whose names are this prefix and a number below `count`. */
@@ -115,6 +120,9 @@ void scene_settle(struct slice queue, enum settle_kind kind,
 /* Creates "dead", and `queue` with it as its dead-letter queue. Then fills "dead" with
  * `count` indexed messages, each with the longest history. */
 void scene_dead_letters(struct slice queue, uint32_t count);
+/* Leases LIMIT_ENTRY_RECORDS such messages of "dead", which gets a dead-letter queue of its own. The
+ * keys of both are scattered. */
+struct op_settle_entry *scene_lease_dead_letters(void);
 /* scene_scatter_keys for `queue` and for "dead". */
 void scene_scatter_both(struct slice queue);
 /* Creates a topic with `count` new queues that subscribe like `subscription`. A `where` is
