@@ -244,9 +244,14 @@ class Terraform(unittest.TestCase):
         source = 'aws = { source = "registry.terraform.io/hashicorp/aws" }'
         Path("source.tf").write_text(f"terraform {{\n required_providers {{\n {source}\n }}\n}}\n")
         shell(f"{tofu} init -plugin-dir={TOOLS}/opentofu/usr/plugins")
+        encrypted = self.enterContext(Gateway("--encrypted-disks"))
         for region, partition in self.PLACES.items():
             printed = block('provider "aws"').replace("eu-central-1", region).replace("arn:aws:", f"arn:{partition}:")
             more = MORE_QUEUES.replace("PREFIX", f"arn:{partition}:sqs:{region}:123456789012")
+            if partition == "aws":  # The page's gateway rejects a key.
+                more = re.sub(r"  kms_.*\n", "", more)
+            else:
+                printed = printed.replace("127.0.0.1:7403", encrypted.address)
             Path("main.tf").write_text(printed + more)
             shell(f"{tofu} apply -auto-approve -no-color; {tofu} plan -detailed-exitcode -no-color")
             self.assertIn(f"arn:{partition}:sqs:{region}:", shell(f"{tofu} state show aws_sqs_queue.dead"))
