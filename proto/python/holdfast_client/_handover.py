@@ -55,6 +55,7 @@ class Handover:
                 return self._resume_within(WAIT_STEP)
             except Empty:
                 limit -= WAIT_STEP
+                self._mailbox.wake_again()
         raise unknown(Timeout("the client's background thread is blocked"))
 
     def abandon(self) -> None:

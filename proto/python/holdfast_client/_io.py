@@ -243,6 +243,11 @@ class Mailbox:
                 self._awake = False
                 raise
 
+    def wake_again(self) -> None:
+        """Also wakes the loop if a signal handler has interrupted a `wake` that was about to do so."""
+        self._awake = False
+        self.wake()
+
     def soon(self, function: Callable[[], object]) -> None:
         """On the loop's thread. What a posted function defers runs after the others, without a turn of the loop."""
         if self._batch:

@@ -195,6 +195,26 @@ at_each_point(handler)
     assert (kinds.count("outer"), kinds.count("inner")) == (points + 1, points)
 
 
+def test_a_signal_handler_can_make_a_call_while_its_thread_wakes_the_engine(jobs, run):
+    source = """
+import asyncio
+
+def interrupt_wakeup(frame, event, _):
+    if event == "call" and frame.f_code is asyncio.BaseEventLoop.call_soon_threadsafe.__code__:
+        sys.setprofile(None)
+        signal.raise_signal(signal.SIGUSR1)
+
+jobs = offered(client)
+client._runner.thread()  # This ends the lending, so each call must wake the engine.
+jobs.stats()
+signal.signal(signal.SIGUSR1, lambda *_: jobs.send("inner"))
+sys.setprofile(interrupt_wakeup)
+jobs.send("outer")
+"""
+    run(BORROWING + source).ends()
+    assert sorted(bodies(jobs)) == ["first", "inner", "outer"]
+
+
 def test_a_signal_handler_can_close_the_client(jobs, run):
     source = """
 from holdfast_client import _runners
