@@ -148,6 +148,20 @@ def test_a_result_that_cannot_be_stored_does_not_repeat_the_work(holdfast):
     jobs.close()
 
 
+def test_a_result_of_another_type_raises_an_error_that_names_the_job(holdfast):
+    jobs = holdfast_client.Jobs()
+
+    @jobs.kind()
+    def name() -> str:
+        return None
+
+    sent = name.send()
+    holdfast.drain_jobs(jobs)
+    with pytest.raises(TypeError, match=f"{sent.id} of default is done, but its result is invalid: it must be a str"):
+        sent.result()
+    jobs.close()
+
+
 PYDANTIC = """
 import holdfast_client as holdfast, pydantic, datetime
 from holdfast_client.testing import Server

@@ -18,7 +18,7 @@ from .._values import Duration, Fields, seconds
 from .._verdict import check_handler
 from ..errors import MessageNotFound, QueueNotFound, Timeout
 from ..records import Job, JobState, ModifyKind, SendResult
-from .codec import decode
+from .codec import Mismatch, decode
 from .form import Form
 
 if TYPE_CHECKING:
@@ -109,7 +109,10 @@ def _result(queue: calls.Named, form: Form, id: str, timeout: Duration | None) -
     if job.state != JobState.DONE:
         problem = f"the job {id} of {queue.name} is {JobState(job.state).name.lower()}"
         raise JobFailed(job, f"{problem}: {job.last_error}" if job.last_error else problem)
-    return decode(form.result, job.result or "null")
+    try:
+        return decode(form.result, job.result or "null")
+    except Mismatch as mismatch:
+        raise TypeError(f"the job {id} of {queue.name} is done, but its result is invalid: {mismatch}") from None
 
 
 _send_now, _send_soon = blocking(_send), awaitable(_send)
@@ -123,7 +126,10 @@ class Sent[R]:
         self.id = id
 
     def result(self, timeout: Duration | None = None) -> R:
-        """Wait for the job, and return what its handler has returned. Raises `JobFailed` or `Timeout`."""
+        """Wait for the job, and return what its handler has returned.
+
+        Raises `JobFailed` or `Timeout`, and `TypeError` if the result does not have the declared type.
+        """
         return cast(R, blocking(_result)(self._kind._queue, self._kind._form, self.id, timeout))
 
     async def result_async(self, timeout: Duration | None = None) -> R:
