@@ -23,7 +23,7 @@ static const struct {
 
 struct finding {
     const ProtobufCMessageDescriptor *type;
-    const char *field;
+    const char *field; /* NULL: a field has the number 0. */
 };
 
 /* Recursion follows rocketmq.proto, in which no message contains itself. */
@@ -38,6 +38,10 @@ static bool find_invalid(const ProtobufCMessageDescriptor *type, struct slice en
                 ? protobuf_c_message_descriptor_get_field(type, field.number)
                 : NULL;
 
+        if (field.number == 0) {
+            *out = (struct finding){type, NULL};
+            return true;
+        }
         if (f == NULL) {
             continue;
         }
@@ -69,6 +73,11 @@ bool rocketmq_strings_check(struct rocketmq_call *c)
     if (!find_invalid(c->input->descriptor,
                       slice_of(c->grpc->message.data, c->grpc->message.len), &found)) {
         return true;
+    }
+    if (found.field == NULL) {
+        rocketmq_refuse(c, CODE_BAD_REQUEST, "a field of a %s has the invalid number 0",
+                        found.type->short_name);
+        return false;
     }
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (known[i].type == found.type &&

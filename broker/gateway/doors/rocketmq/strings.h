@@ -1,7 +1,8 @@
 /* strings.h: check the strings of an encoded message.
  *
  * protobuf-c neither checks that a string is UTF-8 nor keeps its length. An unchecked string
- * would be cut at a NUL, and clients reject a whole response that has invalid UTF-8. */
+ * would be cut at a NUL, and clients reject a whole response that has invalid UTF-8. They also reject
+ * the field number 0, which protobuf-c accepts in a long encoding and would send back. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_STRINGS_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_STRINGS_H
 
