@@ -186,6 +186,7 @@
  *      a topic's history has filters of its keys and ids (routing/history_filter.h)
  *      a SEND, SETTLE or RECEIVE can stand for several requests (machine/merged.h)
  *      a redrive with a filter follows the index of tags, and passes no other message (lease/redrive.h)
+ *      a move to another queue forgets an earlier ack of the same minute (gone.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -7,6 +7,8 @@
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/cost/steps.h"
 
+#define LEVEL_MOVE_ENDS_ACK 11u
+
 #define BUCKET_MS 60000
 #define KIND_BITS 1u
 #define KIND_ONE  2u
@@ -126,8 +128,22 @@ void gone_put_marked(struct machine *m, uint64_t id, enum gone_reason reason, ui
     put_one(m, id, reason, mark);
 }
 
+static bool has_bit(const struct gone_row *row, uint64_t id)
+{
+    return (row->bits[(id & 0xff) >> 3] & (1u << (id & 7))) != 0;
+}
+
 void gone_moved(struct machine *m, uint64_t id, uint32_t queue)
 {
+    /* An ack in this minute, before a replay, would be taken for one after the move. */
+    if (m->level >= LEVEL_MOVE_ENDS_ACK) {
+        struct gone_row *row = row_get(m, present_bucket(m), id >> 8);
+
+        if (has_bit(row, id)) {
+            row->bits[(id & 0xff) >> 3] &= (uint8_t)~(1u << (id & 7));
+            mark_dirty(m, row);
+        }
+    }
     put_one(m, id, GONE_DEAD_LETTERED, queue);
 }
 
@@ -144,11 +160,6 @@ void gone_acked(struct machine *m, uint64_t id, uint32_t epoch)
     row->bits[(id & 0xff) >> 3] |= (uint8_t)(1u << (id & 7));
     mark_dirty(m, row);
     expect(m, bucket);
-}
-
-static bool has_bit(const struct gone_row *row, uint64_t id)
-{
-    return (row->bits[(id & 0xff) >> 3] & (1u << (id & 7))) != 0;
 }
 
 static bool find_in_bucket(struct machine *m, uint32_t bucket, uint64_t id,

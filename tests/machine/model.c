@@ -219,7 +219,25 @@ void model_remember(struct model *m, uint64_t id, enum gone_reason reason,
         m->gone_capacity = m->gone_capacity != 0 ? 2 * m->gone_capacity : 256;
         m->gone = realloc(m->gone, m->gone_capacity * sizeof *m->gone);
     }
-    m->gone[m->gone_count++] = (struct model_gone){id, reason, epoch, m->now_ms};
+    m->gone[m->gone_count++] = (struct model_gone){id, reason, epoch, m->now_ms, m->level};
+}
+
+static int64_t minute_of(const struct model *m, const struct model_gone *g)
+{
+    return model_seen_between(m, 0, g->at_ms) / 60000;
+}
+
+/* Below level 11, the ack of a first delivery hides a later move in the same minute. */
+static const struct model_gone *shown_for(const struct model *m, const struct model_gone *last)
+{
+    for (const struct model_gone *g = m->gone;
+         last->reason == GONE_DEAD_LETTERED && last->level < 11 && g < last; g++) {
+        if (g->id == last->id && g->reason == GONE_ACKED && g->epoch == 1 &&
+            minute_of(m, g) == minute_of(m, last)) {
+            return g;
+        }
+    }
+    return last;
 }
 
 enum gone_reason model_recall(const struct model *m, uint64_t id, uint32_t *epoch)
@@ -229,9 +247,8 @@ enum gone_reason model_recall(const struct model *m, uint64_t id, uint32_t *epoc
         const struct model_gone *g = &m->gone[i - 1];
 
         /* To the end of its minute, and five more. */
-        if (g->id == id &&
-            (model_seen_between(m, 0, g->at_ms) / 60000 + 1) * 60000 + MODEL_MEMORY_MS >
-                model_age_ms(m, 0)) {
+        if (g->id == id && (minute_of(m, g) + 1) * 60000 + MODEL_MEMORY_MS > model_age_ms(m, 0)) {
+            g = shown_for(m, g);
             *epoch = g->epoch;
             return g->reason;
         }

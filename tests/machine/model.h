@@ -191,6 +191,7 @@ struct model_gone {
     enum gone_reason reason;
     uint32_t epoch; /* of an ack; the number of the queue it was dead-lettered to */
     int64_t at_ms;
+    uint32_t level;
 };
 
 #define MODEL_JOBS 64

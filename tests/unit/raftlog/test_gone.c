@@ -156,6 +156,30 @@ static void tombstones_are_swept(void **state)
     assert_int_equal(swept, 1500 + 1500 / 32 + 1); /* and a row of endings for 32 ids */
 }
 
+static void a_move_after_a_replay_is_the_reason(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request replay = {
+        .op = OP_REPLAY, .replay = {.queue = slice_text("q"), .from = {true, 0}}};
+    const struct op_request purge = {.op = OP_QUEUE_PURGE,
+                                     .queue_purge = {.queue = slice_text("d")}};
+    struct slice receipt;
+
+    assert_int_equal(rig_create(r, "d"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "d"), HF_OK);
+    assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
+    (void)rig_send(r, "q", "x");
+    receipt = take_next(r, "q");
+    assert_int_equal(rig_settle(r, "q", SETTLE_ACK, receipt, -1)->error.status, HF_OK);
+    assert_int_equal(rig_apply(r, &replay)->count.count, 1);
+    receipt = take_next(r, "q");
+    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, receipt, -1)->error.status, HF_OK);
+    assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_settle(r, "q", SETTLE_ACK, receipt, -1)->error.gone,
+                     GONE_DEAD_LETTERED);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
 
 int main(void)
@@ -163,7 +187,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(repeated_ack_is_already),        T(other_receipts_are_not_already),
         T(each_ack_is_known_and_no_other), T(the_reason_is_told),
-        T(tombstones_are_swept),
+        T(tombstones_are_swept),           T(a_move_after_a_replay_is_the_reason),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
