@@ -421,9 +421,16 @@ class Application:
             for parked in self.read("PEEK", queue="app-" + kind, state=4, limit=250).get("messages", []):
                 self.see(parked["id"].hex(), parked["body"].decode().rstrip(), parked.get("failures", 1))
 
+    def mend(self) -> None:
+        """Deploy a fix, and retry the jobs that have crashed workers, which would otherwise wait for 15 minutes."""
+        self.is_mended = True
+        if crashed := [{"id": bytes.fromhex(id)} for id, name in list(self.names.items()) if name.endswith("-poison")]:
+            self.read("RETRYING_CHANGE", queue="app-mail", kind=1, entries=crashed)
+
     def drain(self) -> bool:
         """Wait while the backlog changes. Returns whether it is empty."""
-        self.is_mended = "max_failures" not in self.limits()  # Such a queue never gives a job up, so it needs a fix.
+        if "max_failures" not in self.limits():  # Such a queue never gives a job up.
+            self.mend()
         seen, deadline = [], 0.0
         for polls in itertools.count(1):
             left = self.backlog()
