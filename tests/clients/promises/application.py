@@ -134,7 +134,7 @@ class Application:
         self.imports: list[Import] = []
         self.names: dict[str, str] = {}  # by message id
         self.tried: set[str] = set()  # the ids that a handler has ended
-        self.is_mended = False  # The jobs that always failed now succeed.
+        self.is_fixed = False  # The jobs that always failed now succeed.
         self.runs: collections.Counter[str] = collections.Counter()  # that have begun, by name
         self.lock = threading.RLock()
         self.slow_kinds = {"video"}  # Their handlers run until `finish_slow_jobs`.
@@ -278,7 +278,7 @@ class Application:
     def handle(self, worker: Program, received: dict) -> None:
         id, name = received["id"], name_of(received)
         kind = kind_of(name)
-        always_fails = name.endswith(("-broken", "-poison")) and not self.is_mended
+        always_fails = name.endswith(("-broken", "-poison")) and not self.is_fixed
         fails = always_fails or (name.endswith("-flaky") and id not in self.tried)
         self.tried.add(id)
         self.note(judge.Handled("app-" + kind, id, name, not fails))
@@ -421,16 +421,16 @@ class Application:
             for parked in self.read("PEEK", queue="app-" + kind, state=4, limit=250).get("messages", []):
                 self.see(parked["id"].hex(), parked["body"].decode().rstrip(), parked.get("failures", 1))
 
-    def mend(self) -> None:
+    def deploy_fix(self) -> None:
         """Deploy a fix, and retry the jobs that have crashed workers, which would otherwise wait for 15 minutes."""
-        self.is_mended = True
+        self.is_fixed = True
         if crashed := [{"id": bytes.fromhex(id)} for id, name in list(self.names.items()) if name.endswith("-poison")]:
             self.read("RETRYING_CHANGE", queue="app-mail", kind=1, entries=crashed)
 
     def drain(self) -> bool:
         """Wait while the backlog changes. Returns whether it is empty."""
         if "max_failures" not in self.limits():  # Such a queue never gives a job up.
-            self.mend()
+            self.deploy_fix()
         seen, deadline = [], 0.0
         for polls in itertools.count(1):
             left = self.backlog()
