@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
+from queue import Empty
 
 from ._core.job import Job
 from ._error import HoldfastError
@@ -87,11 +88,10 @@ class CallerPool(ThreadPool):
             raise asyncio.CancelledError  # A handler's `except Exception` does not catch it.
 
     def _run_next(self) -> None:
-        if not self._queued:
-            self._await_call(POLL)
         try:
+            self._wakeups.get(timeout=POLL)
             job = self._queued.popleft()
-        except IndexError:
+        except (Empty, IndexError):  # the job may have been withdrawn
             return
         message, outcome, error = self._messages[job], None, None
         try:

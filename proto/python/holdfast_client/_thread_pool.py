@@ -1,15 +1,7 @@
-"""Runs a worker's handlers on threads, or on greenlets if gevent has patched `threading`.
-
-A switch between threads costs more than a short handler. So while no handler is running, a delivery wakes one thread,
-which wakes one spare and then runs job after job. The spare gets the GIL as soon as a handler blocks, and then wakes a
-thread for each remaining job. The spare also wakes the engine, so the first thread need not do that after each job,
-and the acks of short jobs share a request.
-"""
+"""Runs a worker's handlers on threads, or on greenlets if gevent has patched `threading`."""
 
 import inspect
 import threading
-import time
-from collections import deque
 from collections.abc import Callable
 from contextlib import nullcontext
 from contextvars import copy_context
@@ -32,7 +24,6 @@ Handler = Callable[[Message], object]
 
 IDLE_WAIT = 3600.0  # gevent takes a wait without a limit for a deadlock
 JOIN_WAIT = 5.0
-GATHER_TIME = 0.0002  # seconds after its wake-up in which a thread may leave it to the spare to wake the engine
 
 
 def call_handler(hooks: Hooks | None, handler: Handler, message: Message) -> BaseException | None:
@@ -61,9 +52,6 @@ class ThreadPool(Executor):
         self._runner, self._handler = runner, handler
         self._greenlets = Greenlets() if patched("threading") else None
         self._wakeups: Inbox[bool] = inbox(self._greenlets is not None)  # False ends a thread
-        self._calls: deque[None] = deque()  # an atomic count of the wake-ups that no thread has acted on yet
-        self._sleeping: set[int] = set()  # the threads that wait for a wake-up, by number
-        self._gathers = self._greenlets is None  # A spare greenlet would not run while a handler computes.
         self._messages: dict[Job, Message] = {}  # queued or running
         self._numbers = count()
         self._threads: dict[int, Join] = {}  # those that serve a slot, by number
@@ -76,7 +64,7 @@ class ThreadPool(Executor):
     def run(self, job: Job) -> None:
         self._messages[job] = Message(self._runner, job.fields, job)
         self._queued.append(job)
-        self._call_threads()
+        self._wakeups.put(True)
         if len(self._threads) < self.policy.concurrency:
             self._add_thread()
 
@@ -131,58 +119,22 @@ class ThreadPool(Executor):
         else:
             self._threads[number] = start_thread(partial(self._serve, number), "holdfast-handler")
 
-    def _call_threads(self) -> None:
-        """This runs whenever a job is queued or taken, so that no job waits while a thread is idle."""
-        most = 1 if self._gathers and not self._busy else self.policy.concurrency
-        while len(self._calls) < most and len(self._calls) < len(self._queued):
-            self._calls.append(None)
-            self._wakeups.put(True)
-
-    def _await_call(self, seconds: float) -> bool:
-        """Returns False if the worker has ended."""
-        try:
-            if not self._wakeups.get(timeout=seconds):
-                return False
-            self._calls.pop()
-        except Empty:
-            pass
-        return True
-
     def _serve(self, number: int) -> None:
         self._idents.add(threading.get_ident())
-        goes_on = True
-        while goes_on:
-            self._sleeping.add(number)
-            goes_on = self._await_call(IDLE_WAIT) and not self.io.host.inherited
-            self._sleeping.discard(number)
-            if goes_on:
-                self.io.mailbox.wake()
-                goes_on = self._run_queued(number)
-                self.io.mailbox.wake()
-        self._idents.discard(threading.get_ident())
-
-    def _run_queued(self, number: int) -> bool:
-        """Run jobs until none is queued. Returns False if this thread has lost its slot.
-
-        A greenlet runs one job for each wake-up. Those come through gevent's hub, so other greenlets get their turn.
-        """
-        mailbox, gathers_until = self.io.mailbox, time.monotonic() + GATHER_TIME
-        while True:
+        keeps_slot = True
+        while keeps_slot:
             try:
+                if not self._wakeups.get(timeout=IDLE_WAIT) or self.io.host.inherited:
+                    break
                 job = self._queued.popleft()
-            except IndexError:
-                return True
-            self._call_threads()
+            except (Empty, IndexError):  # the job may have been withdrawn
+                continue
             self._busy[job] = number
             outcome = self._handle(job, self._messages[job]) if self.worker.begin(job) else None
             self.worker.will_return(job, outcome)
             keeps_slot = self._busy.pop(job, None) is not None
-            mailbox.put(partial(self._returned, job, outcome))
-            if not keeps_slot or not self._gathers:
-                return keeps_slot
-            has_spare = self._calls and self._sleeping
-            if not has_spare or time.monotonic() > gathers_until:
-                mailbox.wake()
+            self.io.mailbox.post(partial(self._returned, job, outcome))
+        self._idents.discard(threading.get_ident())
 
     def _handle(self, job: Job, message: Message) -> Verdict:
         error = call_handler(self._runner.settings.hooks, self._handler, message)
