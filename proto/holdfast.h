@@ -303,6 +303,8 @@ HF_API uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
 HF_API uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which);
 /* How many of its scheduled messages wait for a retry. */
 HF_API uint64_t hf_queue_retrying(const struct hf_queues *queues, size_t which);
+/* How many of its scheduled messages a consumer has postponed. */
+HF_API uint64_t hf_queue_postponed(const struct hf_queues *queues, size_t which);
 /* Unix ms when it was frozen; 0 = it is not frozen. The reason lives as long as the answer. */
 HF_API int64_t hf_queue_frozen_at(const struct hf_queues *queues, size_t which);
 HF_API struct hf_bytes hf_queue_frozen_reason(const struct hf_queues *queues, size_t which);

@@ -373,7 +373,7 @@ static int skip_older_attempts(struct tool *t, struct group *g, int64_t before_m
     }
     /* A message that was postponed below level 11 counts as retrying, but is not listed as such. */
     const bool may_have_postponed =
-        tool_queue_info(shown, 0)->postponed > 0 || hf_queue_retrying(shown, 0) > 0;
+        hf_queue_postponed(shown, 0) > 0 || hf_queue_retrying(shown, 0) > 0;
 
     hf_queues_free(shown);
     return may_have_postponed ? skip_older_postponed(t, g, before_ms, count)
@@ -565,7 +565,7 @@ static bool may_be_held_up(const struct hf_queues *page, size_t i)
     const struct hf_queue *q = &page->items[i];
 
     return q->paused != 0 || hf_queue_frozen_at(page, i) != 0 || q->parked > 0 ||
-           hf_queue_retrying(page, i) > 0 || tool_queue_info(page, i)->postponed > 0 ||
+           hf_queue_retrying(page, i) > 0 || hf_queue_postponed(page, i) > 0 ||
            hf_queue_rate_limited_until(page, i) != 0 ||
            hf_queue_rate_limited_groups(page, i) > 0 ||
            has_setting(q, "label." GROUP_LABEL_UNMATCHED, "keep");

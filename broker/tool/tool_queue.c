@@ -130,7 +130,7 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
                         json_integer((json_int_t)hf_queue_displaced(queues, i)));
     json_object_set_new(json, "dead", json_integer((json_int_t)hf_queue_dead(queues, i)));
     json_object_set_new(json, "retrying", json_integer((json_int_t)hf_queue_retrying(queues, i)));
-    json_object_set_new(json, "postponed", json_integer((json_int_t)info->postponed));
+    json_object_set_new(json, "postponed", json_integer((json_int_t)hf_queue_postponed(queues, i)));
     json_object_set_new(json, "lag", json_integer((json_int_t)tool_queue_info(queues, i)->lag));
     json_object_set_new(json, "rate_limited_until",
                         json_integer((json_int_t)hf_queue_rate_limited_until(queues, i)));
@@ -195,9 +195,9 @@ static void print_counters(const struct hf_queues *queues, size_t i)
         printf("  waiting for a retry: %" PRIu64 " (see 'holdfast peek --state retrying')\n",
                hf_queue_retrying(queues, i));
     }
-    if (tool_queue_info(queues, i)->postponed > 0) {
+    if (hf_queue_postponed(queues, i) > 0) {
         printf("  postponed by a consumer: %" PRIu64 " (see 'holdfast schedule list')\n",
-               tool_queue_info(queues, i)->postponed);
+               hf_queue_postponed(queues, i));
     }
     if (tool_queue_info(queues, i)->lag > 0) {
         printf("  still in the history of its topic: %" PRIu64 "\n", tool_queue_info(queues, i)->lag);

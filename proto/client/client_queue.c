@@ -571,6 +571,11 @@ uint64_t hf_queue_retrying(const struct hf_queues *queues, size_t which)
     return info_of(queues, which)->retrying;
 }
 
+uint64_t hf_queue_postponed(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->postponed;
+}
+
 int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which)
 {
     return info_of(queues, which)->rate_limited_until;
