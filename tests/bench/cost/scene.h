@@ -131,7 +131,8 @@ struct slice scene_topic(struct slice name, uint32_t count,
                          struct op_topic_subscribe subscription);
 /* Routing one message by 256 expressions of 4 KiB may cost this many ordinary entries. */
 #define SCENE_FILTERS_LIMIT 2U
-/* The filter expression that takes longest, and attributes on which it does. It is false. */
+/* The filter expression that takes longest, and attributes on which it does. It is false.
+ * It compares bare words, so a subscription needs `force`. */
 struct slice scene_slowest_where(void);
 /* This many such messages fit into one request. */
 struct slice scene_slowest_attributes(uint32_t messages);

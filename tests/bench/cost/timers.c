@@ -252,9 +252,10 @@ static void route_searched(uint32_t topics, uint32_t each)
     struct op_send_entry *message = scene_messages(1, (struct shape){0});
 
     message->attributes = scene_slowest_attributes(1);
-    route_timers(topics, LIMIT_SUBSCRIPTIONS,
-                 (struct op_topic_subscribe){.where = scene_slowest_where()}, each,
-                 message);
+    route_timers(
+        topics, LIMIT_SUBSCRIPTIONS,
+        (struct op_topic_subscribe){.where = scene_slowest_where(), .force = true},
+        each, message);
 }
 
 static void route_searched_of_one_topic(void)

@@ -16,6 +16,7 @@ static const struct op_topic_subscribe plain = {0};
 static struct op_topic_subscribe slowest_subscription(void)
 {
     return (struct op_topic_subscribe){.where = scene_slowest_where(),
+                                       .force = true,
                                        .labels =
                                            scene_labels(LIMIT_TOPIC_LABELS_BYTES)};
 }
@@ -104,7 +105,7 @@ static void subscribe_with_unique_label(void)
 
     while (scene_has_room()) {
         scene_add(REQUEST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic,
-                          .queue = queue, .where = scene_slowest_where(),
+                          .queue = queue, .where = scene_slowest_where(), .force = true,
                           .unique_label = slice_text("label9"),
                           .labels = scene_labels(LIMIT_TOPIC_LABELS_BYTES)));
     }
