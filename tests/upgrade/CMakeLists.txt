@@ -144,11 +144,8 @@ if(TARGET cluster_full_disks)
     release_test(upgrade_full_disks holdfastd "$<TARGET_FILE:cluster_full_disks>;700;purge;upgrade" slow)
 endif()
 
-# It builds the state machine anew for each place that waits for a level.
+# It builds the state machine with a probe at each place that waits for a level.
 set(version 0.1.0)
 set(level 1)
-set(parts 3)
-foreach(part RANGE 1 ${parts})
-    release_test(upgrade_levels_${part} replay "${here}/levels.sh;${build};${CMAKE_C_COMPILER}" slow
-                 PART=${part} PARTS=${parts})
-endforeach()
+release_test(upgrade_levels_early replay "${here}/levels.sh;${build};${CMAKE_C_COMPILER}" slow)
+set_tests_properties(upgrade_levels_early PROPERTIES REQUIRED_FILES ${build}/replay)
