@@ -108,10 +108,11 @@ class Consumer:
     def update(self, offset: int) -> None:
         assert self.connection.call(remoting.UPDATE_OFFSET, self.lane | {"commitOffset": offset}).code == 0
 
-    def report(self, commit: int, unfinished: int) -> None:
+    def report(self, commit: int, unfinished: int, threads: int = 0) -> None:
         """Answer the gateway's question about its progress."""
-        text = b'{"mqTable":{{"queueId":0}:{"cachedMsgCount":%d,"commitOffset":%d}}}' % (unfinished, commit)
-        self.connection.begin(0, {}, text, remoting.RESPONSE)
+        queues = b'"mqTable":{{"queueId":0}:{"cachedMsgCount":%d,"commitOffset":%d}}' % (unfinished, commit)
+        properties = b',"properties":{"PROP_THREADPOOL_CORE_SIZE":"%d"}' % threads if threads else b""
+        self.connection.begin(0, {}, b"{%s%s}" % (queues, properties), remoting.RESPONSE)
 
     def send_back(self, record: Record, level: int, retries: int = 16) -> None:
         fields = {"group": self.group, "offset": record.physical_offset, "delayLevel": level}
@@ -707,23 +708,18 @@ class Rules(unittest.TestCase):
     def test_a_fast_consumer_gets_larger_responses_unless_it_asks_for_small_ones(self) -> None:
         consumer, header = self.consumer(), {"a": "senders", "b": self.topic}
         many = remoting.batch([(b"x", {})] * 1000)
-        consumer.report(consumer.commit, 0)  # A client that never reports gets no larger responses after a stall.
 
-        def fill_lane() -> None:
+        def pull_after_a_large_commit(most: int) -> list[Record]:
+            """A commit counts as finished work at once, so the pace does not depend on this machine's speed."""
             self.assertEqual(self.producer.call(remoting.SEND_BATCH, header, many).code, 0)
-            for _ in range(4):
-                consumer.pull()
+            consumer.report(consumer.commit, 0, threads=2000)  # The lane may hold 500 messages for these threads.
+            consumer.take(256)
+            consumer.report(consumer.commit, 1000)  # From now on, only the pace widens the window.
             consumer.commit = consumer.offset
+            return consumer.pull(most, wait=1)
 
-        def gets_more_after_two_commits() -> bool:
-            fill_lane()
-            consumer.pull()
-            consumer.commit = consumer.offset
-            return len(consumer.pull()) > 32
-
-        until(gets_more_after_two_commits)
-        fill_lane()
-        self.assertLessEqual(len(consumer.pull(31)), 31)
+        until(lambda: len(pull_after_a_large_commit(32)) > 32, "a response with more than 32 messages")
+        self.assertLessEqual(len(pull_after_a_large_commit(31)), 31)
 
     def test_retries_and_dead_letters(self) -> None:
         consumer = self.consumer()
