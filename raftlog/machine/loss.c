@@ -456,7 +456,8 @@ int loss_check_budget(struct machine *m, const struct op_policy_info *policy,
     const uint64_t before = old != NULL ? old->info.max_total_bytes : 0;
     const uint64_t after = policy->max_total_bytes;
 
-    if (m->level < LEVEL_FORCE || after == 0 || (before != 0 && before <= after)) {
+    if (m->level < LEVEL_FORCE || /* alike at level 10, where nothing calls this */
+        after == 0 || (before != 0 && before <= after)) {
         return HF_OK;
     }
     const struct charge use = budget_count_use(m, policy->pattern);

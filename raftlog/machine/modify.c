@@ -264,7 +264,8 @@ static void move_ttl(struct change *c, uint64_t id, struct slot *slot, int64_t b
     if (due_find(c->m, c->q->number, LANE_EXPIRE, slot->expires_ms, id, &value)) {
         store_drop(c->m->store, TREE_DUE);
     }
-    if (c->m->level >= LEVEL_UNDECIDED_EXPIRES && slot->expires_ms == slot->position_ms) {
+    if (c->m->level >= LEVEL_UNDECIDED_EXPIRES && /* alike at level 7: no ttl is 0 */
+        slot->expires_ms == slot->position_ms) {
         slot->expires_ms = 0; /* Its sender has confirmed it: see undecided.h. */
         return;
     }

@@ -221,7 +221,7 @@ void history_filter_forget(struct machine *m, const struct queue *history, uint6
 {
     struct history_filter open;
 
-    if (m->level < LEVEL_HISTORY_FILTERS) {
+    if (m->level < LEVEL_HISTORY_FILTERS) { /* alike at level 10, which stores none */
         return;
     }
     delete_filter(m, history, id);

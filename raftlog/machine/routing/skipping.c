@@ -25,9 +25,9 @@ void skipping_load(struct machine *m, struct slice topic,
     uint8_t wanted[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
-    bool more =
-        m->level >= 7 && store_seek(m->store, TREE_SKIPPING,
-                                    topic_sub_key(wanted, topic, 0), &key, &value);
+    bool more = m->level >= 7 && /* alike at level 6, which lacks TOPIC_SKIP */
+                store_seek(m->store, TREE_SKIPPING, topic_sub_key(wanted, topic, 0),
+                           &key, &value);
 
     /* Both are in the order of their queues' numbers. */
     for (uint32_t i = 0; i < count && more; i++) {
@@ -55,7 +55,7 @@ void skipping_forget(struct machine *m, struct slice topic, uint32_t queue)
 {
     uint8_t key[TOPIC_SUB_KEY_MAX];
 
-    if (m->level >= 7) {
+    if (m->level >= 7) { /* alike at level 6, which lacks TOPIC_SKIP */
         (void)store_delete(m->store, TREE_SKIPPING, topic_sub_key(key, topic, queue));
     }
 }
