@@ -388,7 +388,8 @@ static int check_change(struct machine *m, const struct op_policy_set *op,
     if (check_values(m, &policy->info, error) != HF_OK) {
         return error->status;
     }
-    if (op->force || m->level < LEVEL_FORCE || is_empty(&policy->info)) {
+    if (op->force || m->level < LEVEL_FORCE || /* alike at level 10: no loss is found */
+        is_empty(&policy->info)) {
         return HF_OK;
     }
     if (loss_check_budget(m, &policy->info, error) != HF_OK) {

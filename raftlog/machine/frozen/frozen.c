@@ -321,7 +321,8 @@ static void mark_queue(struct machine *m, struct queue *q, bool frozen)
         return;
     }
     resume_leases(m, q);
-    if (m->level >= LEVEL_FROZEN_BUNDLES && q->bundle_bytes != 0) {
+    if (m->level >= LEVEL_FROZEN_BUNDLES && /* alike at level 7: no late counts */
+        q->bundle_bytes != 0) {
         part_count_late(m, q, &(uint32_t){PART_COUNTED_AT_THAW});
     }
     if ((q->flags & QUEUE_ROUTED) != 0) {
