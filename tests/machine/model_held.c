@@ -69,7 +69,7 @@ static struct model_held *sent_before(struct model *m, uint32_t queue,
     for (uint32_t i = 0; e->dedup_id.data != NULL && i < m->held_count; i++) {
         struct model_held *h = &m->held[i];
 
-        if (h->queue == queue && model_age_ms(m, h->sent_ms) < MODEL_MEMORY_MS &&
+        if (h->queue == queue && h->sent_ms + MODEL_MEMORY_MS > m->now_ms &&
             slice_equal(h->entry.dedup_id, e->dedup_id)) {
             return h;
         }
