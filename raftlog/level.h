@@ -187,6 +187,7 @@
  *      a SEND, SETTLE or RECEIVE can stand for several requests (machine/merged.h)
  *      a redrive with a filter follows the index of tags, and passes no other message (lease/redrive.h)
  *      a move to another queue forgets an earlier ack of the same minute (gone.h)
+ *      a group's reset also replaces a copy that is due but still scheduled (routing/backfill_copy.c)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -30,6 +30,8 @@
 #define GAPS_PER_BUDGET 4U
 /* An old copy is searched among this many messages of its position. */
 #define NEIGHBOURS 4U
+/* From this level on, an old copy is also found while it is due but still scheduled. */
+#define LEVEL_REPLACES_OVERDUE 11U
 /* A purge has space for removals only, so a copy counts as this many of them. */
 #define REMOVALS_PER_COPY 8U
 
@@ -140,7 +142,7 @@ static uint64_t find_copy(struct machine *m, enum store_tree tree, struct slice 
     return 0;
 }
 
-/* Returns whether the queue had a copy that is ready, or not yet due. */
+/* Returns whether the queue had a copy that is ready or scheduled. */
 static bool remove_old_copy(const struct step *s, const struct message *copy)
 {
     struct machine *m = s->m;
@@ -161,6 +163,12 @@ static bool remove_old_copy(const struct step *s, const struct message *copy)
     }
     if (id == 0) {
         id = find_copy(m, TREE_AGE, requeue_key(ready, q->number, copy->position_ms, 0),
+                       copy->original);
+    }
+    if (id == 0 && m->level >= LEVEL_REPLACES_OVERDUE && lane != LANE_SCHEDULED &&
+        q->scheduled > 0) { /* No FIRE may have reached it yet. */
+        id = find_copy(m, TREE_DUE,
+                       due_key(due, q->number, LANE_SCHEDULED, copy->position_ms, 0),
                        copy->original);
     }
     if (id == 0 || !place_find(m, q, id, &slot, &place) ||
