@@ -188,6 +188,7 @@
  *      a redrive with a filter follows the index of tags, and passes no other message (lease/redrive.h)
  *      a move to another queue forgets an earlier ack of the same minute (gone.h)
  *      a group's reset also replaces a copy that is due but still scheduled (routing/backfill_copy.c)
+ *      a TOPIC_HISTORY with `force` also recalls messages that are due (routing/topic_history.c)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -100,7 +100,9 @@ static void draw_change(struct episode *e, const struct model_topic *t,
     struct op_topic_history *op = &q->topic_history;
 
     *q = (struct op_request){.op = OP_TOPIC_HISTORY, .topic_history = {.topic = topic}};
-    if (kept != NULL && kept->due_ms > e->model.now_ms) {
+    /* A recall can arrive just after the due time. */
+    if (kept != NULL && kept->due_ms > kept->routed_ms &&
+        kept->due_ms > e->model.now_ms - 10000) {
         uint8_t *id = arena_get(&e->rig.arena, 8);
 
         CHECK(id != NULL);

@@ -100,14 +100,18 @@ void model_history_drop(struct model *m, struct model_topic *t)
     }
 }
 
-static int recall(struct model *m, const struct model_topic *t, struct slice ids)
+static int recall(struct model *m, const struct model_topic *t,
+                  const struct op_topic_history *op)
 {
+    const struct slice ids = op->recalled;
+    const bool may_be_due = op->force && m->level >= 11;
     int status = HF_E_MESSAGE_NOT_FOUND;
 
     for (uint32_t at = 0; at < ids.len; at += 8) {
         struct model_kept *kept = model_history_find(t, bytes_get_u64(ids.data + at));
 
-        if (kept != NULL && kept->due_ms > m->now_ms && !kept->is_recalled) {
+        if (kept != NULL && (may_be_due || kept->due_ms > m->now_ms) &&
+            !kept->is_recalled) {
             model_reach(m, ACT_RECALL, MESSAGE_ACKED, kept->sent);
             kept->is_recalled = true;
             status = HF_OK;
@@ -154,7 +158,7 @@ bool model_history_change(struct model *m, struct model_topic *t,
         return model_same_status(m, reply->error.status, HF_E_NOT_FOUND);
     }
     if (op->recalled.data != NULL) {
-        return model_same_status(m, reply->error.status, recall(m, t, op->recalled));
+        return model_same_status(m, reply->error.status, recall(m, t, op));
     }
     if (!op->force && t->history != 0 && model_loss_of_history(m, t, op->keep_ms)) {
         return model_same_status(m, reply->error.status, HF_E_FORCE_REQUIRED);

@@ -2,9 +2,23 @@
  * them, so the operation needs no command and no level of its own. For timers that the topic
  * holds it logs a TOPIC_MODIFY.
  *
- * Messages in the topic's history get a TOPIC_HISTORY beside that command. The response then says
- * `more`, because a group may copy one of them before that is applied. */
+ * Messages in the topic's history are marked by a TOPIC_HISTORY. If there are copies to cancel, it
+ * follows their transaction and says `force`: the recall has then succeeded, even if the messages
+ * have become due since. The response says `more`, because a group may copy one of them before it
+ * is marked. */
 #include "broker/daemon/request/dispatch_inside.h"
+#include "raftlog/rules/keeping.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* A recall that marks messages in the history when its transaction has succeeded. */
+struct recall {
+    struct request request;
+    uint32_t topic_len;
+    uint32_t ids_len;
+    uint8_t bytes[]; /* The name of the topic, and then the ids. */
+};
 
 static void answer(struct request *r, int status, const struct op_reply *outcome,
                    bool more)
@@ -71,33 +85,66 @@ static int propose_cancels(struct dispatch *d, struct request *r,
     return rc;
 }
 
+static void on_cancelled_before_marks(void *ctx, int status,
+                                      const struct op_reply *outcome)
+{
+    struct recall *recall = ctx;
+    struct request *r = &recall->request;
+    const struct op_request marks = {
+        .op = OP_TOPIC_HISTORY,
+        .topic_history = {
+            .topic = slice_of(recall->bytes, recall->topic_len),
+            .recalled = slice_of(recall->bytes + recall->topic_len, recall->ids_len),
+            .force = true}};
+
+    if (status == HF_OK && outcome->error.status == HF_OK) {
+        (void)propose_cancels(r->dispatch, r, &marks, on_marked);
+    }
+    answer(r, status, outcome, true);
+}
+
+/* Returns NULL if there is no memory. */
+static struct recall *recall_new(const struct op_topic_history *marks)
+{
+    struct recall *recall =
+        malloc(sizeof *recall + marks->topic.len + marks->recalled.len);
+
+    if (recall != NULL) {
+        recall->topic_len = marks->topic.len;
+        recall->ids_len = marks->recalled.len;
+        memcpy(recall->bytes, marks->topic.data, recall->topic_len);
+        memcpy(recall->bytes + recall->topic_len, marks->recalled.data,
+               recall->ids_len);
+    }
+    return recall;
+}
+
 void recall_begin(struct dispatch *d, struct dispatch_session *s,
                   const struct op_request *request, uint64_t start_ns)
 {
     const struct op_topic_recall *op = &request->topic_recall;
-    raftlog_done_fn done = on_cancelled;
+    struct machine *m = raftlog_machine(d->log);
     struct op_reply nothing = reply_begin(d, request->id, request->op);
     struct op_request tx = {.op = OP_TX};
     struct op_request marks = {.op = OP_TOPIC_HISTORY,
-                               .topic_history.topic = op->topic};
+                               .topic_history = {.topic = op->topic}};
     struct op_error error = {0};
-    struct request *r;
     const struct slice user = gate_producer(d, s, op->topic);
-    int rc = machine_recall_cancels(raftlog_machine(d->log), op, user, &d->arena,
-                                    &tx.tx, &error);
+    int rc = machine_recall_cancels(m, op, user, &d->arena, &tx.tx, &error);
 
     if (rc == HF_OK) {
-        rc = machine_recall_kept(raftlog_machine(d->log), op, user, &d->arena,
-                                 &marks.topic_history.recalled, &error);
+        rc = machine_recall_kept(m, op, user, &d->arena, &marks.topic_history.recalled,
+                                 &error);
     }
     if (rc != HF_OK) {
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
     const bool is_kept = marks.topic_history.recalled.len > 0;
+    raftlog_done_fn done = is_kept ? on_partly_cancelled : on_cancelled;
 
-    if (machine_holds_timer(raftlog_machine(d->log), op->topic, op->key, user)) {
-        done = tx.tx.count > 0 ? on_partly_cancelled : on_cancelled;
+    if (machine_holds_timer(m, op->topic, op->key, user)) {
+        done = tx.tx.count > 0 ? on_partly_cancelled : done;
         tx = (struct op_request){.op = OP_TOPIC_MODIFY,
                                  .topic_modify = {.topic = op->topic,
                                                   .kind = MODIFY_CANCEL,
@@ -109,12 +156,22 @@ void recall_begin(struct dispatch *d, struct dispatch_session *s,
         (void)session_send(d, s, &nothing, start_ns);
         return;
     }
-    r = request_new(d, s, request, start_ns);
-    rc = r != NULL ? propose_cancels(d, r, &tx, is_kept ? on_partly_cancelled : done)
-                   : HF_OK;
+    const bool has_marks = is_kept && tx.op == OP_TX;
+    /* Without `force`, the marks must not wait, because the messages could become due. */
+    const bool marks_wait = has_marks && machine_level(m) >= LEVEL_FORCE;
+    struct recall *recall = recall_new(&marks.topic_history);
+
+    if (recall == NULL) {
+        session_refuse(d, s, request, HF_E_MEMORY_LOW, NULL, start_ns);
+        return;
+    }
+    struct request *r = &recall->request;
+
+    request_begin(d, s, r, request->id, request->op, start_ns);
+    rc = propose_cancels(d, r, &tx, marks_wait ? on_cancelled_before_marks : done);
     if (rc != HF_OK) {
         request_refuse(r, rc);
-    } else if (r != NULL && is_kept && tx.op != OP_TOPIC_HISTORY) {
+    } else if (has_marks && !marks_wait) {
         (void)propose_cancels(d, r, &marks, on_marked);
     }
 }

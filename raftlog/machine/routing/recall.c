@@ -24,6 +24,8 @@ struct recall {
     struct machine *m;
     struct slice key;
     struct slice limit; /* publisher.h */
+    /* Copies that are due by this time stay, because the history's copy can no longer be recalled. */
+    int64_t due_by_ms;
     struct op_tx *tx;
     struct op_cancel *cancels;
     /* The publishes of the first copies in queues with one subscription. */
@@ -35,9 +37,10 @@ struct recall {
 };
 
 /* The id of the publish that made a copy that can be recalled, and the copy's own; else 0. */
-static uint64_t publish_of(struct machine *m, struct queue *q, uint64_t id,
+static uint64_t publish_of(const struct recall *r, struct queue *q, uint64_t id,
                            struct message_id *full_id)
 {
+    struct machine *m = r->m;
     struct arena arena;
     struct op_error missing = {0};
     struct lookup found;
@@ -48,7 +51,8 @@ static uint64_t publish_of(struct machine *m, struct queue *q, uint64_t id,
     if (lookup_message(m, q, (struct message_id){0, id}, &arena, &found, &missing) ==
             HF_OK &&
         found.place.state == MESSAGE_SCHEDULED && found.slot.deliveries == 0 &&
-        found.slot.arrival == 0 && message_peek(m->store, id, &message)) {
+        found.slot.arrival == 0 && found.slot.position_ms > r->due_by_ms &&
+        message_peek(m->store, id, &message)) {
         *full_id = machine_message_id(m, message.sent_ms, id);
         publish =
             message.since_publish != 0 ? id - message.since_publish : message.original;
@@ -80,7 +84,7 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
     while (has_room(r, shared) && keys_next(r->m, q->number, r->key, &id) &&
            ++r->examined <= EXAMINED_MAX) {
         struct op_cancel cancel = {.has_id = true};
-        const uint64_t publish = publish_of(r->m, q, id, &cancel.id);
+        const uint64_t publish = publish_of(r, q, id, &cancel.id);
         uint32_t place;
 
         if (publish == 0 || (shared && !was_found(r, publish)) ||
@@ -188,6 +192,7 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
         return refuse(arena, error, HF_E_NOT_FOUND, "topic", "there is no topic %.*s",
                       (int)op->topic.len, (const char *)op->topic.data);
     }
+    r.due_by_ms = topic_history_find(m, op->topic) != NULL ? m->now_ms : INT64_MIN;
     *tx = (struct op_tx){.items = arena_get(arena, LIMIT_BATCH * sizeof *tx->items)};
     r.cancels = arena_get(arena, LIMIT_BATCH * sizeof *r.cancels);
     if (tx->items == NULL || r.cancels == NULL ||

@@ -218,8 +218,12 @@ bool topic_history_can_recall(struct machine *m, const struct queue *history,
 }
 
 /* Returns whether any of these messages could still be recalled. */
-static bool recall(struct machine *m, const struct queue *history, struct slice ids)
+static bool recall(struct machine *m, const struct queue *history,
+                   const struct op_topic_history *op)
 {
+    const struct slice ids = op->recalled;
+    /* With `force`, the subscribers' copies are cancelled, so it is not too late. */
+    const int64_t now_ms = op->force && m->level >= LEVEL_FORCE ? INT64_MIN : m->now_ms;
     bool any = false;
 
     for (uint32_t at = 0; at + 8 <= ids.len; at += 8) {
@@ -230,7 +234,7 @@ static bool recall(struct machine *m, const struct queue *history, struct slice 
         int64_t routed_ms;
 
         if (acked_when(m, history, id, &routed_ms) &&
-            topic_history_can_recall(m, history, id, m->now_ms, &kept)) {
+            topic_history_can_recall(m, history, id, now_ms, &kept)) {
             kept.flags |= SLOT_NO_SUCCESS;
             store_put(m->store, TREE_ACKED,
                       acked_key(key, history->number, routed_ms, id),
@@ -304,7 +308,7 @@ void apply_topic_history(struct machine *m, const struct apply *a)
         return;
     }
     if (op->recalled.data != NULL) {
-        if (history == NULL || !recall(m, history, op->recalled)) {
+        if (history == NULL || !recall(m, history, op)) {
             (void)refuse(&m->arena, &a->reply->error, HF_E_MESSAGE_NOT_FOUND,
                          "recalled", "the messages are due or recalled already");
         }

@@ -77,6 +77,8 @@ static struct {
     bool attempt_took[256];  /* Which attempts took messages, by their last byte. */
     int settle_status;       /* The next settle fails as a whole with this status. */
     uint32_t idle_steps;     /* A selection has this many steps left, and all are idle. */
+    bool has_recallable;     /* A recall finds a copy, and its message in the history. */
+    int tx_status;           /* The outcome of each transaction. */
     bool filters_match_nothing;
     uint32_t take_max; /* messages that a receive finds together; 0 = all */
     uint32_t sweeps;   /* receives to come that only clear what was purged */
@@ -677,19 +679,23 @@ bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key
 int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, struct slice user,
                            struct arena *arena, struct op_tx *tx, struct op_error *error)
 {
+    static struct op_cancel cancel = {.has_id = true, .id = {.low = 1}};
+    static struct op_tx_item item = {.kind = TX_CANCEL, .cancel = &cancel};
+
     (void)user;
     (void)m;
     (void)op;
     (void)arena;
-    (void)tx;
-    return error->status = HF_E_NOT_FOUND;
+    item.queue = slice_text("a");
+    *tx = (struct op_tx){.items = &item, .count = 1};
+    return error->status = fake.has_recallable ? HF_OK : HF_E_NOT_FOUND;
 }
 
 int machine_recall_kept(struct machine *m, const struct op_topic_recall *op, struct slice user,
                         struct arena *arena, struct slice *ids, struct op_error *error)
 {
-    (void)ids;
-    return machine_recall_cancels(m, op, user, arena, NULL, error);
+    *ids = slice_text("eight by");
+    return machine_recall_cancels(m, op, user, arena, &(struct op_tx){0}, error);
 }
 
 /* There are no push targets, redrives or expendable messages either. */
@@ -1135,6 +1141,9 @@ static void fake_apply_request(const struct op_request *request, struct op_reply
         break;
     case OP_SETTLE:
         fake_apply_settle(&request->settle, reply);
+        break;
+    case OP_TX:
+        reply->error.status = fake.tx_status;
         break;
     default:
         break;
