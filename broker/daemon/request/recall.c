@@ -15,6 +15,7 @@
 /* A recall that marks messages in the history when its transaction has succeeded. */
 struct recall {
     struct request request;
+    uint32_t cancelled;
     uint32_t topic_len;
     uint32_t ids_len;
     uint8_t bytes[]; /* The name of the topic, and then the ids. */
@@ -57,7 +58,7 @@ static void on_partly_cancelled(void *ctx, int status, const struct op_reply *ou
     answer(ctx, status, outcome, true);
 }
 
-/* If this has failed, the client's next request finds the messages again. */
+/* If this has failed, the client's next request finds the messages again, unless they are due. */
 static void on_marked(void *ctx, int status, const struct op_reply *outcome)
 {
     (void)ctx;
@@ -85,6 +86,22 @@ static int propose_cancels(struct dispatch *d, struct request *r,
     return rc;
 }
 
+/* The copies are cancelled, so a lost mark leaves the recall half done, and the client must repeat it. */
+static void on_marked_after_cancels(void *ctx, int status,
+                                    const struct op_reply *outcome)
+{
+    const struct recall *recall = ctx;
+
+    if (status != HF_OK) {
+        answer(ctx, HF_E_UNKNOWN_OUTCOME, NULL, true);
+        return;
+    }
+    const struct op_reply cancels = {
+        .op = OP_TX, .stamp = outcome->stamp, .tx = {.count = recall->cancelled}};
+
+    answer(ctx, HF_OK, &cancels, true);
+}
+
 static void on_cancelled_before_marks(void *ctx, int status,
                                       const struct op_reply *outcome)
 {
@@ -97,10 +114,15 @@ static void on_cancelled_before_marks(void *ctx, int status,
             .recalled = slice_of(recall->bytes + recall->topic_len, recall->ids_len),
             .force = true}};
 
-    if (status == HF_OK && outcome->error.status == HF_OK) {
-        (void)propose_cancels(r->dispatch, r, &marks, on_marked);
+    if (status != HF_OK || outcome->error.status != HF_OK) {
+        answer(r, status, outcome, true);
+        return;
     }
-    answer(r, status, outcome, true);
+    request_settle(r, status);
+    recall->cancelled = outcome->tx.count;
+    if (propose_cancels(r->dispatch, r, &marks, on_marked_after_cancels) != HF_OK) {
+        request_refuse(r, HF_E_UNKNOWN_OUTCOME);
+    }
 }
 
 /* Returns NULL if there is no memory. */

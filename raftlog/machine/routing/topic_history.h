@@ -15,7 +15,8 @@
  * which a FIRE computes that again. If such a group must subscribe early, it claims its whole gap.
  *
  * A publish with a delay is routed at once, and its position is its due time. Until then a recall finds
- * it by its keys. It only gets a mark, so that the messages keep their numbers.
+ * it by its keys. It only gets a mark, so that the messages keep their numbers. With `force`, the mark
+ * is also set after the due time.
  *
  * The settings are attributes of the queue: `keep` is `retention`, and `absent_after` is `delay`.
  * Its counter `sent` numbers the messages. A copy has the priority 0 if its sender gave none. So the

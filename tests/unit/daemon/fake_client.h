@@ -58,6 +58,9 @@ static void on_reply(void *ctx, const struct op_reply *reply)
         c->credited += reply->settle.credit;
     } else if (c->status == HF_OK && reply->op == OP_SEND) {
         c->count = reply->send.count;
+    } else if (c->status == HF_OK && reply->op == OP_TOPIC_RECALL) {
+        c->count = (uint32_t)reply->count.count;
+        c->more = reply->count.more;
     } else if (c->status == HF_OK && reply->op == OP_NODE_STATUS) {
         c->digest = reply->node_status.digest;
     }

@@ -1144,6 +1144,7 @@ static void fake_apply_request(const struct op_request *request, struct op_reply
         break;
     case OP_TX:
         reply->error.status = fake.tx_status;
+        reply->tx.count = request->tx.count;
         break;
     default:
         break;

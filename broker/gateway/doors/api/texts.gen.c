@@ -744,11 +744,11 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "also reached a queue with just this one. Timers with this key that the topic holds are cancelled first, and count once\n"
         "each. If `more` is set, ask again. An unknown topic gives NotFound.\n"
         "\n"
-        "The recall also reaches the topic's history and its resting groups. If only the history has such messages, the count\n"
-        "is 1.\n"
+        "The recall also reaches the topic's history and its resting groups, until the due time. If only the history has them,\n"
+        "the count is 1.\n"
         "\n"
         "The leader examines the subscribers' messages with this key, whatever their state. If it would have to examine more than\n"
-        "65,536, it returns InvalidArgument and cancels nothing. So give each publish a key of its own.\n"
+        "65,536, it returns InvalidArgument and cancels nothing. So give each publish its own key.\n"
         "\n"
         "Permission: `send` on `topic`.\n",
     },

@@ -66,7 +66,9 @@ static void on_found(void *ctx, const struct op_error *error,
     for (uint32_t i = 0; reply != NULL && i < reply->receive.count; i++) {
         const struct op_message *m = &reply->receive.messages[i];
 
-        if (m->state == MESSAGE_SCHEDULED && m->deliveries == 0) {
+        /* A copy that is due stays, because resting groups get the message in any case. */
+        if (m->state == MESSAGE_SCHEDULED && m->deliveries == 0 &&
+            m->next_visible_at > reply->stamp.cluster_ms) {
             request.modify = (struct op_modify){.queue = r->queues[r->next - 1],
                                                 .kind = MODIFY_CANCEL,
                                                 .has_id = true,
