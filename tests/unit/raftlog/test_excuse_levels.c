@@ -6,7 +6,7 @@
 
 static int apply_excuse(struct rig *r)
 {
-    uint8_t body[EXCUSE_BODY_BYTES];
+    uint8_t body[EXCUSE_BODY_BYTES] = {0};
     const struct command excuse = {.type = COMMAND_EXCUSE,
                                    .body = slice_of(body, sizeof body)};
 
