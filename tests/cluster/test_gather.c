@@ -19,11 +19,11 @@ static void on_sent(void *ctx, const struct hf_error *error,
     struct outcome *o = ctx;
 
     assert_int_equal(count, results != NULL);
-    assert_true(count > 0 ? results->error.status == error->status
-                          : error->status != HF_OK);
+    assert_true(results != NULL ? results->error.status == error->status
+                                : error->status != HF_OK);
     o->endings++;
-    o->status = count > 0 ? results->error.status : error->status;
-    o->id = count > 0 ? results->id.low : 0;
+    o->status = error->status;
+    o->id = results != NULL ? results->id.low : 0;
 }
 
 static struct hf_client *open_with_queue(struct cluster *c, const char *queue,
