@@ -59,7 +59,7 @@ void rig_remove_dir(const char *path)
 /* The entry is the same whenever it is applied, and the test's hooks do not see it. */
 static void apply_first_raise(struct rig *r)
 {
-    uint8_t body[4];
+    uint8_t body[4] = {0};
     const struct command raise = {.type = COMMAND_LEVEL,
                                   .body = slice_of(body, sizeof body)};
     struct entry_builder entry = {0};

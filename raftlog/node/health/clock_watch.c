@@ -133,7 +133,7 @@ static void on_gap_logged(void *ctx, int status, const struct op_reply *reply)
 
 bool clock_watch_gap_comes_first(struct raftlog *r, int64_t now)
 {
-    uint8_t body[16];
+    uint8_t body[16] = {0};
     const struct command command = {.type = COMMAND_GRACE,
                                     .body = slice_of(body, sizeof body)};
 
