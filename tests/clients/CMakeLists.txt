@@ -11,6 +11,7 @@ add_cluster_test(kinds_long "${CMAKE_CURRENT_SOURCE_DIR}/kinds/check;-k;an_impor
 add_cluster_test(outbox "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;-k;not pooled")
 add_cluster_test(outbox_pooled "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;-k;pooled" slow)
 add_cluster_test(rotations "${CMAKE_CURRENT_SOURCE_DIR}/outbox/check;rotations.py" slow)
+set_tests_properties(rotations PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)
 
 set(frameworks ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check)
 add_cluster_test(python_frameworks ${frameworks})
