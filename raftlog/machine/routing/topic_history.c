@@ -223,7 +223,7 @@ static bool recall(struct machine *m, const struct queue *history,
 {
     const struct slice ids = op->recalled;
     /* With `force`, the subscribers' copies are cancelled, so it is not too late. */
-    const int64_t now_ms = op->force && m->level >= LEVEL_FORCE ? INT64_MIN : m->now_ms;
+    const int64_t now_ms = op->force ? INT64_MIN : m->now_ms;
     bool any = false;
 
     for (uint32_t at = 0; at + 8 <= ids.len; at += 8) {
