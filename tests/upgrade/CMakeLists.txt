@@ -148,4 +148,5 @@ endif()
 set(version 0.1.0)
 set(level 1)
 release_test(upgrade_levels_early replay "${here}/levels.sh;${build};${CMAKE_C_COMPILER}" slow)
-set_tests_properties(upgrade_levels_early PROPERTIES REQUIRED_FILES ${build}/replay)
+# It needs 20 to 70 minutes of one core, so the usual limit would end it on a slow machine.
+set_tests_properties(upgrade_levels_early PROPERTIES REQUIRED_FILES ${build}/replay TIMEOUT 10800)
