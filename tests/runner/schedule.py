@@ -1,7 +1,8 @@
 """Run jobs side by side, the longest first.
 
 Real-time tests together get about three quarters of the cores, judged by their recorded costs, so that their timers do
-not race against each other. Builds and tests on virtual time use the rest, at a lower priority.
+not race against each other. Builds and tests on virtual time use the rest, at a lower priority. On a machine that needs
+more CPU time than was recorded, fewer real-time tests run at once.
 """
 
 import math
@@ -13,7 +14,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from costs import UNKNOWN, Cost
+from costs import UNKNOWN, Cost, Slowdown
 from job import Job, Result, judge, start
 
 CORES = len(os.sched_getaffinity(0))
@@ -21,11 +22,13 @@ REAL_TIME_CORES = 0.75 * CORES
 LEAST_LOAD = 0.12  # even a test that mostly waits has bursts of work
 MOST_REAL_TIME_JOBS = 16  # with many cores, the limits are the disk and the range of ports
 
+slowdown = Slowdown()  # shared by all phases of a run, so that the linters' times count for the first tests
+
 
 def load(job: Job, costs: dict[str, Cost]) -> float:
     """How many cores the job keeps busy on average."""
     cost = costs.get(job.name, UNKNOWN)
-    return min(max(cost.cpu / max(cost.wall, 1), LEAST_LOAD), REAL_TIME_CORES / 2)
+    return min(max(slowdown.factor() * cost.cpu / max(cost.wall, 1), LEAST_LOAD), REAL_TIME_CORES / 2)
 
 
 def fits(job: Job, running: list[Job], costs: dict[str, Cost]) -> bool:
@@ -73,6 +76,8 @@ def run(
                 shutil.rmtree(folder)
                 if result.verdict != "FAILED":
                     unfinished.remove(job)
+                if result.verdict == "passed" and job.name in costs and job.layer not in ("install", "build"):
+                    slowdown.observe(result.cpu, costs[job.name])  # caches decide what the other jobs cost
                 report(result)
     finally:
         for pid in running:

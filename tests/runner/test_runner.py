@@ -11,6 +11,10 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+import schedule
+from costs import Cost, Slowdown
+from job import Job, Result
+
 TESTS = Path(__file__).resolve().parents[1]
 
 
@@ -350,4 +354,23 @@ class Search(Project):
         self.assertEqual(self.expect(3, "--search", "--for", "1s"), [])
 
 
-unittest.main()
+class Scheduling(unittest.TestCase):
+    def room_after(self, layer, cpu):
+        """How many tests may run at once after jobs of this layer took `cpu` seconds, where 1 is recorded."""
+        earlier = [Job(f"earlier{i}", layer, ["true"]) for i in range(3)]
+        tests = [Job(f"test{i}", "cluster", [], real_time=True) for i in range(10)]
+        costs = {job.name: Cost(wall=4, cpu=1) for job in earlier + tests}
+        with mock.patch.multiple(
+            schedule, slowdown=Slowdown(), REAL_TIME_CORES=1.5, judge=lambda job, _: Result(job, "passed", cpu=cpu)
+        ):
+            schedule.run(earlier, costs, lambda _: None)
+            return sum(schedule.fits(test, tests[:i], costs) for i, test in enumerate(tests))
+
+    def test_fewer_real_time_tests_run_at_once_on_a_slow_machine(self):
+        self.assertEqual([self.room_after("lint", cpu) for cpu in (0.5, 1, 2, 3, 100)], [6, 6, 3, 2, 2])
+
+    def test_a_build_says_nothing_about_the_speed(self):
+        self.assertEqual(self.room_after("build", 3), 6)
+
+
+unittest.main(warnings="ignore")
