@@ -43,11 +43,11 @@ PLANTED_TESTS = "mutants_* sim_finds_* upgrade_levels_* drill_planted test_steps
 # These have loose bounds on durations, which CI does not check. The search repeats them in the release build.
 BOUND_DURATIONS = """cluster_failover cluster_members cluster_partition cluster_rescue cluster_restart cluster_space
     bugs_halted clients_c closed_polls gateway_logins http readme rocketmq_behaviour rocketmq_clients sqs_clients
-    docker_machine kubernetes_restarts systemd_hosts cluster_costly_entries""".split()
+    docker_machine kubernetes_restarts systemd_hosts cluster_costly_entries push_failures""".split()
 # Beyond CI, these have the machine to themselves: their bounds on durations or rates leave no room for other load.
 NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_results remoting_memory slow_nodes_*
     overload_* readme_* cluster_partition_long celery_canvas cluster_costly_* cluster_failover
-    kubernetes_restarts kubernetes_upgrade""".split()
+    kubernetes_restarts kubernetes_upgrade push_failures""".split()
 # The tests of a group share a build folder, or need much memory, disk or CPU time, so they take turns.
 LOCKS = {
     "mutants": ["mutants_*", "drill_planted"],

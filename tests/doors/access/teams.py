@@ -14,6 +14,7 @@ import subprocess
 import sys
 import unittest
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -79,14 +80,12 @@ class Shop:
         self.failed: set[str] = set()  # ids of messages
         keys = ("--key-secret-file", str(WORK / "keys"))
         self.key = json.loads(holdfast("user", "key", "shop", "key", *keys, "--json").stdout)
-        beanstalk, old_rocketmq = free_address(), free_address()
-        options = ("--token-file", str(WORK / "shop.token"), "--remoting-listen", old_rocketmq, *keys)
+        beanstalk, self.remoting_address = free_address(), free_address()
+        options = ("--token-file", str(WORK / "shop.token"), "--remoting-listen", self.remoting_address, *keys)
         self.gateway = case.enterContext(Gateway(*options, listen=(free_address(), free_address(), beanstalk)))
         host, port = beanstalk.split(":")
         connection = case.enterContext(socket.create_connection((host, int(port)), PATIENCE))
         self.tube = case.enterContext(connection.makefile("rwb"))
-        self.remoting = remoting.Connection(old_rocketmq, (self.key["id"], self.key["secret"]))
-        case.addCleanup(self.remoting.close)
         self.endpoint = case.enterContext(socket.create_server(("127.0.0.1", 0)))
 
     def call(self, op: str, **fields: object) -> Json:
@@ -205,7 +204,9 @@ class Shop:
         return rocketmq("SendMessage", ("SendRequest", "SendAnswer"), self.key, messages=messages)
 
     def send_remoting(self) -> object:
-        return self.remoting.produce("shop-t", self.body().encode()).remark
+        """On a new connection, because the gateway closes an idle one."""
+        with closing(remoting.Connection(self.remoting_address, (self.key["id"], self.key["secret"]))) as connection:
+            return connection.produce("shop-t", self.body().encode()).remark
 
     def send_beanstalk(self) -> object:
         body = self.body()

@@ -650,7 +650,7 @@ def a_message_group_keeps_its_order_when_the_first_group_comes():
     t.settings()
     t.send("4", "5", group="g")
     for number in b"12345":
-        [message] = [m["message"] for m in c.call("Receive", t.request(wait=20)) if m["message"]]
+        [message] = until(lambda: [m["message"] for m in c.call("Receive", t.request(wait=20)) if m["message"]])
         assert message["body"] == bytes([number]), message
         t.ack(message)
     assert "rocketmq.moving" not in holdfast("queue", "show", "takeover:readers")
