@@ -57,16 +57,17 @@ def drain(stages, may_repeat=False):
         client.do("ensure", queue=stage.queue, max_failures=1, lease_ms=HOUR)
         client.start("work", queue=stage.queue, concurrency=4)
 
-    def is_drained():
+    def serve_and_count_acks():
         for client, way, target in zip(clients, ways, [*stages[1:], None], strict=True):
             while not client.inbox("begin").empty():
                 if target:
                     send_on(client, client.begun(), next(way), target, BODY)
                 else:
                     client.finish(client.begun())
-        return all(stage.stats()["acked_total"] >= total for stage, total in zip(stages, totals, strict=True))
+        return sum(stage.stats()["acked_total"] for stage in stages)
 
-    until(is_drained, "the end of the backlog", interval=0.03)
+    while (acked := serve_and_count_acks()) < sum(totals):
+        until(lambda: serve_and_count_acks() > acked, "progress through the backlog", interval=0.03)
     for stage, total in zip(stages, totals, strict=True):
         stage.expect_stats(acked_total=total, failed=0, ready=0, leased=0, scheduled=0)
         assert may_repeat or stage.stats()["received"] == total, "a job has found no room"
