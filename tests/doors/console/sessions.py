@@ -74,6 +74,13 @@ class Sessions(unittest.TestCase):
         self.assertEqual(self.call(self.sign_in(ROOT), "token-create", user=user, name="t", hash=digest), 200)
         return {"token": token}
 
+    def create_user_with_a_quick_hash(self):
+        """A gateway hashes one password at a time. On a busy machine, a few usual hashes outlast its time limit."""
+        login = create_user()
+        fields = {"user": login["user"], **verifier(login["password"])}
+        self.assertEqual(self.call(self.sign_in(ROOT), "user-set", **fields), 200)
+        return login
+
     def test_a_session_works_everywhere_until_it_is_signed_out(self):
         login = create_user()
         for credential in (login, self.with_token(login["user"]), ROOT):
@@ -217,7 +224,7 @@ class Sessions(unittest.TestCase):
         self.assert_ended(first)
 
     def test_failures_are_throttled_for_their_address_alone(self):
-        login, begun = create_user(), time.monotonic()
+        login, begun = self.create_user_with_a_quick_hash(), time.monotonic()
         before = main_thread_ticks(self.one)
         guesses = [self.one.begin("POST", PATH, {**login, "password": f"guess {i}"}) for i in range(40)]
         responses = [finish(guess) for guess in guesses]
@@ -241,7 +248,7 @@ class Sessions(unittest.TestCase):
         self.assertLess(loop, process / 2)
 
     def test_without_a_leader_a_session_is_local_to_its_gateway(self):
-        login = create_user()
+        login = self.create_user_with_a_quick_hash()
         for node in ("1", "2"):
             local_cluster("term", node)
             self.addCleanup(local_cluster, "start-node", node)
