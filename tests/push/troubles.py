@@ -256,8 +256,9 @@ class Failures(unittest.TestCase):
         for first in range(count):
             for last in range(first, count):
                 self.assertLessEqual(last - first + 1, 1 + (stamps[last] - stamps[first] + 20) * rate / 1000)
-        if support.TIMING:  # The rate is reached in the best half second.
-            self.assertGreaterEqual(max(50_000 / (b - a) for a, b in zip(stamps, stamps[50:], strict=False)), 0.95 * rate)
+        if support.TIMING:
+            best_rate = max(50_000 / (b - a) for a, b in zip(stamps, stamps[50:], strict=False))  # in half a second
+            self.assertGreaterEqual(best_rate, 0.95 * rate)
 
     def test_sigterm_finishes_what_it_can_and_releases_the_rest(self):
         stopping = threading.Event()
