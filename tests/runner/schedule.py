@@ -28,7 +28,9 @@ slowdown = Slowdown()  # shared by all phases of a run, so that the linters' tim
 def load(job: Job, costs: dict[str, Cost]) -> float:
     """How many cores the job keeps busy on average."""
     cost = costs.get(job.name, UNKNOWN)
-    return min(max(slowdown.factor() * cost.cpu / max(cost.wall, 1), LEAST_LOAD), REAL_TIME_CORES / 2)
+    recorded = cost.cpu / max(cost.wall, 1)
+    slowed = min(recorded * slowdown.factor(), REAL_TIME_CORES / 4)  # fewer than four tests would leave cores idle
+    return min(max(recorded, slowed, LEAST_LOAD), REAL_TIME_CORES / 2)
 
 
 def fits(job: Job, running: list[Job], costs: dict[str, Cost]) -> bool:

@@ -358,8 +358,8 @@ class Scheduling(unittest.TestCase):
     def room_after(self, layer, cpu):
         """How many tests may run at once after jobs of this layer took `cpu` seconds, where 1 is recorded."""
         earlier = [Job(f"earlier{i}", layer, ["true"]) for i in range(3)]
-        tests = [Job(f"test{i}", "cluster", [], real_time=True) for i in range(10)]
-        costs = {job.name: Cost(wall=4, cpu=1) for job in earlier + tests}
+        tests = [Job(f"test{i}", "cluster", [], real_time=True) for i in range(20)]
+        costs = {job.name: Cost(wall=8, cpu=1) for job in earlier + tests}
         with mock.patch.multiple(
             schedule, slowdown=Slowdown(), REAL_TIME_CORES=1.5, judge=lambda job, _: Result(job, "passed", cpu=cpu)
         ):
@@ -367,10 +367,10 @@ class Scheduling(unittest.TestCase):
             return sum(schedule.fits(test, tests[:i], costs) for i, test in enumerate(tests))
 
     def test_fewer_real_time_tests_run_at_once_on_a_slow_machine(self):
-        self.assertEqual([self.room_after("lint", cpu) for cpu in (0.5, 1, 2, 3, 100)], [6, 6, 3, 2, 2])
+        self.assertEqual([self.room_after("lint", cpu) for cpu in (0.5, 1, 2, 3, 100)], [12, 12, 6, 4, 4])
 
     def test_a_build_says_nothing_about_the_speed(self):
-        self.assertEqual(self.room_after("build", 3), 6)
+        self.assertEqual(self.room_after("build", 3), 12)
 
 
 unittest.main(warnings="ignore")
