@@ -7,6 +7,7 @@
 # while the level is lower. With one probe after the other doing so, a check must fail: a random log must leave another
 # state than in its release, or a test that has to do with levels must fail, or an episode of the model.
 # A first run of each check shows which probes it reaches below their level, and only those checks run again.
+# A probe can also cause an endless loop, so a check fails if it needs ten times as long as in its first run.
 #
 # A line that says "alike at level" is left out: below N both ways do the same.
 # BUILD must have the program `replay`. WORD: only places whose file or line has it.
@@ -93,24 +94,26 @@ passes()
     fi
 } >"$work/output" 2>&1 </dev/null
 
-# Run a check with no probe deciding early, and add it to the list of each probe that it reaches.
+# Run a check with no probe deciding early, and add it with its seconds to the list of each probe that it reaches.
 add_check()
 {
-    local probe
+    local probe seconds began=$SECONDS
     passes -1 "$1" || { tail -n 40 "$work/output" >&2; echo "levels: with nothing changed there fails: $1" >&2; exit 1; }
+    seconds=$((SECONDS - began + 1))
     while read -r probe; do
-        echo "$1" >>"$work/checks-$probe"
+        echo "$seconds $1" >>"$work/checks-$probe"
     done < <(sed -n 's/.*reached level probe //p' "$work/output" | sort -u)
 }
 
-# Print the first check that fails when this probe decides early.
+# Print the quickest check that fails when this probe decides early. The limit is on CPU time, so that other load
+# cannot make a check fail.
 first_to_notice()
 {
-    local check
+    local seconds check
     [ -e "$work/checks-$1" ] || return 1
-    while read -r check; do
-        passes "$1" "$check" || { echo "$check"; return; }
-    done <"$work/checks-$1"
+    while read -r seconds check; do
+        (ulimit -t $((10 * seconds)) && passes "$1" "$check") || { echo "$check"; return; }
+    done < <(sort -sn "$work/checks-$1")
     return 1
 }
 
