@@ -462,6 +462,25 @@ class Quick(OnBench):
         await_agreement()
         self.assertIn("sound", must(f"peek {SCRATCH_QUEUE}"))
 
+    def test_a_subscription_out_of_order_causes_no_endless_loop(self):
+        leader, node = self.nodes[:2]
+        queues = [f"subscriber-{number}" for number in range(12)]
+        self.bench.cluster.start(self.nodes)
+        must("topic create news")
+        for queue in queues:
+            must(f"queue create {queue}")
+            must(f"topic subscribe news {queue}")
+        await_agreement()
+        self.bench.cluster.kill(self.nodes, gracefully=True)
+        subscriptions = [record for record in lmdb_file.records(node.data) if record.tree == "queuesub"]
+        lmdb_file.change_bit(node.data, subscriptions[4].key_offsets[0], 6)
+        self.bench.cluster.start(self.nodes)
+        lead(leader)
+        for queue in queues:
+            must(f"queue delete {queue} --force")
+        self.assertEqual(self.bench.judge(self.ledger, node), (0, []))
+        self.assertNotIn("endless loop", node.log())
+
     def test_two_followers_that_cannot_load_their_states_keep_their_disks(self):
         self.bench.cluster.start(self.nodes)
         await_agreement()

@@ -318,9 +318,24 @@ static bool remove_subscription(struct machine *m, uint32_t queue, struct slice 
     return store_delete(m->store, TREE_TOPICSUB, topic_sub_key(key, topic, queue));
 }
 
+/* Seek again after deleting the record `removed`. If a damaged key is out of order, the seek can find
+ * a record that the deletion has missed. The store then fails, or the caller would loop for ever. */
+static bool seek_remaining(struct machine *m, enum store_tree tree, struct slice from,
+                           struct slice removed, struct slice *key, struct slice *value)
+{
+    const bool found = store_seek(m->store, tree, from, key, value);
+
+    if (found && slice_equal(*key, removed)) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return false;
+    }
+    return found;
+}
+
 void topic_forget_queue(struct machine *m, uint32_t queue)
 {
     uint8_t from[TOPIC_SUB_KEY_MAX];
+    uint8_t removed[TOPIC_SUB_KEY_MAX];
     uint8_t name[LIMIT_QUEUE_NAME];
     struct slice key;
     struct slice value;
@@ -338,7 +353,8 @@ void topic_forget_queue(struct machine *m, uint32_t queue)
             topic.subscriptions--;
             topic_store(m, topic_name, &topic);
         }
-        more = store_seek(m->store, TREE_QUEUESUB, slice_of(from, 4), &key, &value);
+        more = seek_remaining(m, TREE_QUEUESUB, slice_of(from, 4),
+                              back_key(removed, queue, topic_name), &key, &value);
     }
 }
 
@@ -763,6 +779,7 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
 {
     const struct op_topic_delete *op = &a->request->topic_delete;
     uint8_t from[TOPIC_SUB_KEY_MAX];
+    uint8_t removed[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
     bool more;
@@ -773,9 +790,11 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
     more =
         store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, op->topic, 0), &key, &value);
     while (more && is_sub_of(key, op->topic)) {
-        (void)remove_subscription(m, bytes_get_u32(key.data + op->topic.len + 1), op->topic);
-        more = store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, op->topic, 0), &key,
-                          &value);
+        const uint32_t queue = bytes_get_u32(key.data + op->topic.len + 1);
+
+        (void)remove_subscription(m, queue, op->topic);
+        more = seek_remaining(m, TREE_TOPICSUB, topic_sub_key(from, op->topic, 0),
+                              topic_sub_key(removed, op->topic, queue), &key, &value);
     }
     if (store_get(m->store, TREE_TOPIC, op->topic, &value)) {
         budget_change_topic(m, op->topic, charge_of_topic(topic_labels_bytes(value)),
