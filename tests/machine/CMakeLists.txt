@@ -22,6 +22,7 @@ else()
     add_layer_test(machine test_model_rule_without_first_time "test_model;--seed;1322400606;--episode;145" full)
     add_layer_test(machine test_model_ack_hides_move "test_model;--seed;1773029760;--episode;60" full)
     add_layer_test(machine test_model_gap_ends_prepare_window "test_model;--seed;1679133997;--episode;170" full)
+    add_layer_test(machine test_model_receive_is_cut_short "test_model;--seed;1268251977;--episode;291" full)
     add_layer_test(machine test_model_fresh "${fresh_model};--episodes;300" slow)
 endif()
 

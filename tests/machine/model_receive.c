@@ -186,8 +186,27 @@ static bool is_barred(const struct model *m, const struct model_message *msg)
     return b->has_gap && model_first_position(msg) >= b->barrier_ms;
 }
 
+/* From level 7 on, a receive stops when expired messages have used up the entry's allowance. The
+ * missed runs of one recurring task can be enough, because a message with keys counts more. */
+#define ALLOWANCE   2048u
+#define KEYED_UNITS 8u
+
+struct receive_work {
+    uint32_t used;
+    bool is_cut_short;
+};
+
+static void expire_on_the_way(struct model *m, struct model_message *msg,
+                              struct receive_work *work)
+{
+    work->is_cut_short = m->level >= 7 && work->used >= ALLOWANCE;
+    work->used += msg->keys != 0 ? KEYED_UNITS : 1;
+    model_expire(m, msg);
+}
+
 static bool take_from(struct model *m, int queue, const struct op_receive *op,
-                      const struct op_receive_reply *got, uint32_t *n, uint64_t *bytes)
+                      const struct op_receive_reply *got, uint32_t *n, uint64_t *bytes,
+                      struct receive_work *work)
 {
     struct model_queue *q = &m->queues[queue];
     int64_t lease = op->lease.set ? op->lease.value : q->config.lease;
@@ -209,7 +228,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
         (consumer == 0 || consumer != q->active)) {
         return true;
     }
-    while (*n < op->max && *bytes < LIMIT_BATCH_BYTES &&
+    while (*n < op->max && *bytes < LIMIT_BATCH_BYTES && !work->is_cut_short &&
            !model_paused(m, queue, PAUSE_RECEIVE) && model_rate_allows(m, queue, 0)) {
         if (q->config.max_inflight != 0 &&
             model_count_state(m, queue, MESSAGE_LEASED) >=
@@ -259,7 +278,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             }
         }
         if (model_is_expired(m, msg)) {
-            model_expire(m, msg);
+            expire_on_the_way(m, msg, work);
             continue;
         }
         if (is_barred(m, msg)) {
@@ -304,6 +323,7 @@ bool model_receive(struct model *m, const struct op_receive *op,
                    const struct op_reply *reply)
 {
     const struct op_receive_reply *got = &reply->receive;
+    struct receive_work work = {0};
     uint32_t number;
     uint64_t bytes = 0;
     uint32_t n = 0;
@@ -347,7 +367,7 @@ bool model_receive(struct model *m, const struct op_receive *op,
         }
     }
     for (uint32_t i = 0; i < op->queue_count; i++) {
-        if (!take_from(m, model_queue_of(m, op->queues[i]), op, got, &n, &bytes)) {
+        if (!take_from(m, model_queue_of(m, op->queues[i]), op, got, &n, &bytes, &work)) {
             return false;
         }
     }
