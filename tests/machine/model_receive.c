@@ -186,8 +186,8 @@ static bool is_barred(const struct model *m, const struct model_message *msg)
     return b->has_gap && model_first_position(msg) >= b->barrier_ms;
 }
 
-/* From level 7 on, a receive stops when expired messages have used up the entry's allowance. The
- * missed runs of one recurring task can be enough, because a message with keys counts more. */
+/* From level 7 on, a receive stops when expired messages have used up the entry's allowance. A
+ * few hundred can be enough, because a message with keys counts more. */
 #define ALLOWANCE   2048u
 #define KEYED_UNITS 8u
 

@@ -1,9 +1,9 @@
 /* run.h: an episode of test_steps: random commands against a machine whose limits are low.
  *
  * The model of test_model cannot follow work that is cut short, so its episodes stay below every
- * limit of raftlog/machine/cost/steps.h. These episodes do without a model. They lower the limits, send
- * one small FIRE at a time, and make requests large and alike, so that requests and reads meet
- * work that is half done.
+ * limit of raftlog/machine/cost/steps.h, except the allowance of a receive. These episodes do
+ * without a model. They lower the limits, send one small FIRE at a time, and make requests large
+ * and alike, so that requests and reads meet work that is half done.
  *
  * The requests are those of the model's episodes (draw.c), so a new command gets here by itself.
  * Those draws choose their targets from `episode.model`. Here that struct holds only notes from
